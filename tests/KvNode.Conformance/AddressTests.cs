@@ -44,6 +44,8 @@ public sealed class AddressTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         _ = Program(0, "backup", $"redis://{Node}/0", _directory.Sub("state.bin"));
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "sync-pairs", $"redis://:pw@{Address(redis)}/0 {Node} --rename a=b"));
         Until(() => client.Text("GET", "b") == "\"1\"");
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "sync-pairs", $"redis://:a%2Fb%40c+\u00e4%25@{Address(redis)} {Node} --keep-extra --rename a=voil\u00e0"));
+        Until(() => client.Text("GET", "voil\u00e0") == "\"1\"");
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "sync-pairs", ""));
     }
 

@@ -209,7 +209,7 @@ internal sealed class ClientInfo : IErrorCounter
         text.Append(CultureInfo.InvariantCulture, $"argv-mem=0 multi-mem={QueuedBytes} ");
         text.Append(CultureInfo.InvariantCulture, $"rbs=0 rbp=0 obl={OutputBufferBytes - listed} oll={(listed + BlockBytes - 1) / BlockBytes} omem={listed} ");
         text.Append(CultureInfo.InvariantCulture, $"tot-mem={QueryBufferBytes + OutputBufferBytes} ");
-        text.Append(CultureInfo.InvariantCulture, $"events={events} cmd={LastCommand} user={Cut(User)} redir={ids.InCluster(Redirect)} ");
+        text.Append(CultureInfo.InvariantCulture, $"events={events} cmd={LastCommand} user={Cut(ByteText.Decode(User))} redir={ids.InCluster(Redirect)} ");
         text.Append(CultureInfo.InvariantCulture, $"resp={Protocol} lib-name={Cut(LibraryName)} ");
         return text.Append(CultureInfo.InvariantCulture, $"lib-ver={Cut(LibraryVersion)}").ToString();
 

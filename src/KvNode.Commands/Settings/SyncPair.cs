@@ -47,6 +47,13 @@ internal sealed record SyncPair(string Source, string Target)
         string.Join('\0', Databases.Select(static pair => string.Create(CultureInfo.InvariantCulture, $"{pair.Source}={pair.Target}"))),
     ]).Trim('\n');
 
+    /// <summary>The pairs of the setting, with prefixes, passwords and paths as <c>kvnode sync</c> would get them.</summary>
+    public static IReadOnlyList<SyncPair> AllIn(ClusterSettings settings)
+    {
+        _ = TryParseAll(ByteText.Decode(settings.SyncPairs), out var pairs);
+        return pairs;
+    }
+
     /// <summary>Reads pairs with <c>;</c> between them.</summary>
     /// <inheritdoc cref="TryParse"/>
     public static string? TryParseAll(string text, out IReadOnlyList<SyncPair> pairs, int level = ClusterLevel.OfThisProgram)

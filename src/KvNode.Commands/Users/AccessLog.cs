@@ -57,7 +57,7 @@ internal sealed class AccessLog
 
     /// <inheritdoc cref="Add(Denial, string, string, string, ClientInfo, string)"/>
     public void Add(Denial reason, bool isWithinTransaction, string subject, string user, ClientInfo client) =>
-        Add(reason, isWithinTransaction ? "multi" : "toplevel", subject, user, client, client.Describe());
+        Add(reason, isWithinTransaction ? "multi" : "toplevel", subject, user, client, ByteText.Encode(client.Describe()));
 
     /// <summary>Adds an entry, or counts a recent one again.</summary>
     public void Add(Denial reason, string context, string subject, string user, ClientInfo client, string description)

@@ -48,7 +48,7 @@ internal sealed class UserList(bool grantsAllChannels)
     {
         if (!_sources.ContainsKey(User.DefaultName) && _sources.Keys.FirstOrDefault(LooksLikeDefault) is { } name)
         {
-            AddProblem($"{_sources[name]}: '{Shown(name)}' is another user than 'default', which would need no password. "
+            AddProblem($"{_sources[name]}: '{ByteText.Decode(name)}' is another user than 'default', which would need no password. "
                 + "Correct the name, or add a line for 'default'");
         }
 
@@ -65,8 +65,6 @@ internal sealed class UserList(bool grantsAllChannels)
     private static bool LooksLikeDefault(string name) => string.Concat(name.Select(static c => c is '"' or '\'' or > '~' or < ' ' ? ' ' : c))
         .Split(' ', StringSplitOptions.RemoveEmptyEntries) is [var first, ..] && first.Equals(User.DefaultName, StringComparison.OrdinalIgnoreCase);
 
-    private static string Shown(string text) => Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(text));
-
     /// <returns>The problem, or null.</returns>
     private static string? Apply(UserRights rights, List<string> rules)
     {
@@ -78,7 +76,7 @@ internal sealed class UserList(bool grantsAllChannels)
                 // The message goes into logs. The word after a password may be the rest of that password.
                 var isSecret = rules[i].AsSpan().ContainsAny("><")
                     || (i > 0 && rules[i - 1] is ['>' or '<', ..] && problem == RuleProblem.Syntax);
-                return isSecret ? $"Error in rule {i + 1} of the user: {problem}" : RuleProblem.Of(Shown(rules[i]), problem);
+                return isSecret ? $"Error in rule {i + 1} of the user: {problem}" : RuleProblem.Of(ByteText.Decode(rules[i]), problem);
             }
         }
 
@@ -100,7 +98,7 @@ internal sealed class UserList(bool grantsAllChannels)
 
         if (!_sources.TryAdd(name, line.Source))
         {
-            return $"Duplicate user '{Shown(name)}' found, first at {_sources[name]}";
+            return $"Duplicate user '{ByteText.Decode(name)}' found, first at {_sources[name]}";
         }
 
         if (line.Words.Skip(1).Sum(static word => (long)word.Length) > CommandLimits.UserBytesMax)
@@ -111,7 +109,7 @@ internal sealed class UserList(bool grantsAllChannels)
         var rights = new UserRights(isStrict: true) { GrantsAllChannels = grantsAllChannels };
         if (UserRights.JoinSelectors(line.Words.Skip(1).Select(Encoding.Latin1.GetString), ClusterLevel.OfThisProgram, out var rules) is { } open)
         {
-            return Shown(open);
+            return ByteText.Decode(open);
         }
 
         return Apply(rights, rules) ?? TryAdd(name, rights);

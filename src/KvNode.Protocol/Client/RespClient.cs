@@ -152,7 +152,7 @@ internal sealed class RespClient : IDisposable
             var login = address.Password.Length == 0 ? null : address.User.Length > 0 ? Ask("AUTH", address.User, address.Password) : Ask("AUTH", address.Password);
             if (login is { IsError: true })
             {
-                return login with { Text = Encoding.Latin1.GetBytes(Passwords.HideIn(login.ToString(), address.Password)) };
+                return login with { Text = Encoding.Latin1.GetBytes(Passwords.HideIn(Encoding.Latin1.GetString(login.Text!), address.Password)) };
             }
 
             Send(command);

@@ -71,7 +71,7 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
     /// <param name="user">Null: the user stays.</param>
     /// <param name="password">Null: the password stays.</param>
     public ServerAddress WithLogin(string? user, string? password) =>
-        this with { User = user is null ? User : BytesOf(user), Password = password is null ? Password : BytesOf(password) };
+        this with { User = user is null ? User : ByteText.Encode(user), Password = password is null ? Password : ByteText.Encode(password) };
 
     /// <summary>Without the login: it is shown to people.</summary>
     public override string ToString() => IsUnixSocket ? Host : $"{Host}:{Port}";
@@ -105,8 +105,6 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
 
         static bool IsRestOfLogin(string option) => option.Contains('@') && !TlsOptions.TryParse(option, out _);
     }
-
-    private static string BytesOf(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
 
     /// <summary>A password is any bytes, and a plus in it is no blank.</summary>
     private static string Unescape(string text)

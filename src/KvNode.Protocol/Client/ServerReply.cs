@@ -39,7 +39,12 @@ internal sealed record ServerReply(char Type, byte[]? Text, ServerReply[] Items)
     /// <summary>The strings and numbers, in order, without the arrays around them.</summary>
     public IEnumerable<string> Texts() => Type == '*' ? Items.SelectMany(static item => item.Texts()) : [ToString()];
 
-    public override string ToString() => Text is null ? "" : Encoding.Latin1.GetString(Text);
+    /// <summary>An error is text for people. Any other reply has one character for each byte, because it may be a key.</summary>
+    public override string ToString()
+    {
+        var bytes = Encoding.Latin1.GetString(Text ?? []);
+        return IsError ? ByteText.Decode(bytes) : bytes;
+    }
 
     private static ServerReply Read(ref ReplyReader reader, int depthLeft)
     {

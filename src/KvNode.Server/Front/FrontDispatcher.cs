@@ -232,7 +232,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     private static Crossing CrossingOf(CommandSpec spec, CommandArgs args) => RevisionCommands.IsScript(spec, args) ? Crossing.Scripts : spec.Crossing;
 
     /// <summary>Shards would split the command. Without them it runs alone too, because the first one may come while it is on its way.</summary>
-    private static bool WouldSplit(CommandSpec spec, in CallKeys keys) => keys.IsCrossSlot && CrossingRules.RefusalOfKeys(spec, keys) is null;
+    private static bool WouldSplit(CommandSpec spec, in CallKeys keys) => CrossingRules.Splits(spec, keys);
 
     /// <returns>False: its keys have several slots.</returns>
     private bool TryMakeRequest(CommandSpec spec, CommandArgs args, out Request request, out CallKeys keys)
@@ -319,7 +319,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             await front.ForwardAsync(request, command.Raw);
             front.Channels.Blocked = null;
         }
-        else if (CrossingRules.RefusalOfKeys(spec, keys) is { } refusal)
+        else if (CrossingRules.RefusalOfKeys(spec, command.Args, front.Scope, keys) is { } refusal)
         {
             front.Refuse(refusal);
         }

@@ -149,7 +149,7 @@ internal sealed class FrontGate(FrontParts front)
 
         return !HasCaughtUp ? Admission.Doubtful : Refuse(
             reply,
-            $"NOPERM Shard {front.Routes.NameOf(shard)} would refuse user {login.User.Name}: the shards have different users. "
+            $"NOPERM Shard {front.Routes.NameOf(shard)} would refuse user {ByteText.Decode(login.User.Name)}: the shards have different users. "
             + "Repeat the last change of that user, at that shard's data port if need be");
     }
 

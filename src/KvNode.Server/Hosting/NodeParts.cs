@@ -249,7 +249,7 @@ internal sealed class NodeParts
         var refused = new RefusedWrites(omissions, machine, () => Control is null ? null : Engine.OpenLog().BeforeFirst.Index, Logger);
         Executor.WriteRefused = refused.OnRefused;
         Executor.WritesPostponed = refused.OnPostponed;
-        Executor.State.MassDeleted = (client, what) => Log.MassDeleted(Logger, client.User, client.RemoteAddress, what, machine.PresentIndex);
+        Executor.State.MassDeleted = (client, what) => Log.MassDeleted(Logger, ByteText.Decode(client.User), client.RemoteAddress, what, machine.PresentIndex);
         Executor.State.PolicyRuleSkipped = NewPolicyRuleLog();
         machine.LoadState();
         return machine;

@@ -34,7 +34,7 @@ internal sealed class ForecastGate(SessionServices services, ClientState client)
         }
         else if (step == TransactionStep.Watch)
         {
-            _ = _transaction.AddWatch(CallKeys.Of(spec, args, scope));
+            _ = _transaction.AddWatch(spec, args, scope);
             AddExample(RequestExample.Of(spec, args, scope));
         }
         else if (step == TransactionStep.Begin)
@@ -79,7 +79,7 @@ internal sealed class ForecastGate(SessionServices services, ClientState client)
         {
             Crossing.Deletion => CrossingRules.RefusalOfDeletion(spec, args, scope),
             Crossing.Subscription => null,
-            _ => CrossingRules.RefusalOfKeys(spec, CallKeys.Of(spec, args, scope)),
+            _ => CrossingRules.RefusalOfKeys(spec, args, scope, CallKeys.Of(spec, args, scope)),
         };
     }
 

@@ -43,7 +43,7 @@ internal static class Forecast
         var flagsObstacle = host.ShardTransport is not null ? await Obstacles.OfMembersAsync(host, cx.Gone) : null;
         var rule = host.State.SpreadKeys;
         using var view = host.OpenView();
-        var report = new ForecastReport(rule.Text, host.State.LooseKeys.Text, [.. kinds])
+        var report = new ForecastReport(ByteText.Decode(rule.Text), ByteText.Decode(host.State.LooseKeys.Text), [.. kinds])
         {
             Obstacle = Obstacles.OfState(view, host.State, rule) ?? "",
             FlagsObstacle = flagsObstacle ?? "",
@@ -70,7 +70,7 @@ internal static class Forecast
             }
 
             using var member = await ShardConnection.CallAsync(host, address, gone);
-            return [.. (await member.RequireAsync([ShardWords.Of(ShardServer.Refusals)], gone)).Texts()];
+            return [.. (await member.RequireAsync([ShardWords.Of(ShardServer.Refusals)], gone)).Texts().Select(ByteText.Decode)];
         }
         catch (IOException)
         {

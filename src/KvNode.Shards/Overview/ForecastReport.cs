@@ -29,14 +29,17 @@ internal sealed record ForecastReport(string SpreadKeys, string LooseKeys, Refus
         var fields = reply.Items.Chunk(2).ToDictionary(static field => field[0].ToString(), static field => field[1], StringComparer.Ordinal);
         var kinds = Array.ConvertAll(
             fields["refusals"].Items,
-            static kind => new RefusedKind(kind.ValueOf("example")!, kind.ValueOf("error")!, long.Parse(kind.ValueOf("count")!, CultureInfo.InvariantCulture)));
-        return new ForecastReport(fields["spread-keys"].ToString(), fields["loose-keys"].ToString(), kinds)
+            static kind => new RefusedKind(
+                ByteText.Decode(kind.ValueOf("example")!), ByteText.Decode(kind.ValueOf("error")!), long.Parse(kind.ValueOf("count")!, CultureInfo.InvariantCulture)));
+        return new ForecastReport(TextOf("spread-keys"), TextOf("loose-keys"), kinds)
         {
-            Obstacle = fields["obstacle"].ToString(),
+            Obstacle = TextOf("obstacle"),
             FlagsObstacle = fields["flags-obstacle"].ToString(),
             Uncounted = [.. fields["uncounted-members"].Texts()],
-            UnusedPrefixes = [.. fields["unused-prefixes"].Texts()],
+            UnusedPrefixes = [.. fields["unused-prefixes"].Texts().Select(ByteText.Decode)],
         };
+
+        string TextOf(string field) => ByteText.Decode(fields[field].ToString());
     }
 
     public void Write(RespWriter reply)

@@ -69,6 +69,6 @@ internal static class SpreadSteps
 
         var text = string.Concat((await other.RequireAsync([ShardWords.Of(Ask)], cancellation)).Texts());
         return SpreadRule.Parse(text) is { HasAnchor: true } rule && !own.PrefixesBeyond(rule).Any() ? null
-            : $"it has spread-keys '{own.Text}', and the other cluster '{text}': set the prefixes there, or * here";
+            : $"it has spread-keys '{ByteText.Decode(own.Text)}', and the other cluster '{ByteText.Decode(text)}': set the prefixes there, or * here";
     }
 }

@@ -121,7 +121,7 @@ internal sealed class Migrations(NodeCalls calls, LayoutReader reader, Retries r
                 progress = $", {percent} %{timeLeft}";
             }
 
-            return new Job(reply.ValueOf("name") ?? "", SlotSet.Parse(reply.ValueOf("slot_ranges") ?? ""), state, reply.ValueOf("message") ?? "", progress);
+            return new Job(reply.ValueOf("name") ?? "", SlotSet.Parse(reply.ValueOf("slot_ranges") ?? ""), state, ByteText.Decode(reply.ValueOf("message") ?? ""), progress);
         }
     }
 

@@ -30,7 +30,7 @@ internal sealed class Survey(ShardsOrder order, NodeCalls calls)
             {
                 null => $"This cluster has no spread-keys: {Everything}.",
                 "*" => $"spread-keys is '*': {Everything}.",
-                var prefixes => $"spread-keys is '{prefixes}': only keys with these prefixes move, and all others stay on the anchor shard.",
+                var prefixes => $"spread-keys is '{ByteText.Decode(prefixes)}': only keys with these prefixes move, and all others stay on the anchor shard.",
             };
         }
         catch (RefusedException e)

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
@@ -233,7 +232,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
             return address;
         }
 
-        _ = TlsOptions.TryParse(Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(settings.ForeignTls)), out var tls);
+        _ = TlsOptions.TryParse(ByteText.Decode(settings.ForeignTls), out var tls);
         tls = tls.AuthorityFile.Length > 0 ? tls : tls with { AuthorityFile = _host.Setting("tls-ca-cert-file") ?? "" };
         tls = tls is { CertificateFile: "", KeyFile: "" }
             ? tls.WithNodeCertificate(_host.Setting("tls-cert-file") ?? "", _host.Setting("tls-key-file") ?? "") : tls;

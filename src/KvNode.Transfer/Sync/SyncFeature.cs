@@ -39,8 +39,7 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
             return;
         }
 
-        _ = SyncPair.TryParseAll(settings.SyncPairs, out var pairs);
-        foreach (var pair in pairs)
+        foreach (var pair in SyncPair.AllIn(settings))
         {
             cluster.SwitchedOff?.Invoke($"the copy of sync-pairs from {ServerAddress.Parse(pair.Source)} to {ServerAddress.Parse(pair.Target)}");
         }
@@ -91,9 +90,8 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
 
     private static Dictionary<string, WantedSync> Wanted(ClusterSettings settings)
     {
-        _ = SyncPair.TryParseAll(settings.SyncPairs, out var pairs);
         var orders = settings.SyncOrders;
-        return (from pair in pairs
+        return (from pair in SyncPair.AllIn(settings)
                 let source = ServerAddress.Parse(pair.Source)!.ToString()
                 where !orders.Of(source).IsPaused
                 select new WantedSync(source, pair, orders.Of(source), orders.Restarts)).ToDictionary(static sync => sync.Source, StringComparer.Ordinal);

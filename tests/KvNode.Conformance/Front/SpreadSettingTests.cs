@@ -94,6 +94,24 @@ public sealed class SpreadSettingTests
     }
 
     [Fact]
+    public void ALockWithTheHashTagOfASpreadKeyGetsThePrefixThatHelps()
+    {
+        using var shards = new ShardSet(2, static shard => shard == 0 ? ["--spread-keys", "cache:*"] : []);
+        var front = shards.Front();
+        const string Advice = @"-CROSSSLOT .* add lock:\{cache:\* to spread-keys";
+        const string Watched = "WATCH lock:{cache:a}; MULTI; SET cache:a 1; EXEC";
+        front.ExpectMatch("EVAL return(1) 2 cache:a lock:{cache:a}", Advice);
+        front.ExpectMatch(Watched, Advice);
+        front.ExpectMatch("MSET cache:{job:1} 1 job:1 1", @"add job:\* to spread-keys");
+        front.ExpectMatch("MSET cache:a 1 lock:{cache:b} 1", "apart from the others");
+
+        // The locks of anchored keys stay with them.
+        Assert.Equal("+OK", front.Text("CONFIG", "SET", "spread-keys", "cache:* lock:{cache:*"));
+        front.Until("EVAL return(1) 2 cache:a lock:{cache:a}", ":1");
+        front.Expect($"{Watched}; MSET job:1 1 lock:{{job:1}} 1", "+OK +OK +QUEUED [+OK] +OK");
+    }
+
+    [Fact]
     public void TheLabelsOfACompactionPolicyStopNoNewShardAndNoNewPrefix()
     {
         using var shards = new ShardSet(2, static shard => shard == 0 ? ["--spread-keys", "series:*"] : []);

@@ -185,6 +185,7 @@ public sealed class RedisSettingsTests : IDisposable
     [InlineData("hz fast", "integer")]
     [InlineData("stream-idmp-duration 3600", "duplicates")]
     [InlineData("import-mode yes", "expire")]
+    [InlineData("cluster-databases 4\ncluster-enabled yes", "only database 0")]
     [InlineData("aof-timestamp-enabled yes", "--backup-to")]
     public void AWrongValueOrAGuardWithoutEffectBeginsNoCluster(string line, string reason)
     {
@@ -196,6 +197,11 @@ public sealed class RedisSettingsTests : IDisposable
     [Fact]
     public void TheDefaultsOfTheseLinesMeetNoObjection() => Assert.Null(_folder.Options(
         "stream-idmp-duration 100\nimport-mode yes\nimport-mode no\naof-timestamp-enabled no\nreplica-serve-stale-data yes\nsave \"\"\nsave 3600 1 300 100").Objection);
+
+    [Theory]
+    [InlineData("cluster-databases 4")]
+    [InlineData("cluster-enabled yes\ncluster-databases 4\ncluster-databases 1")]
+    public void DatabasesOfAClusterThatChangeNothingMeetNoObjection(string lines) => Assert.Null(_folder.Options(lines).Objection);
 
     [Fact]
     public void ALineOfValkeysStockFileMeetsNoObjection() => Assert.Null(_folder.Options("hide-user-data-from-log yes").Objection);

@@ -12,20 +12,35 @@ internal static class CrossingRules
 
     /// <param name="hasAnchor">One of them is the anchor slot, so no hash tag helps.</param>
     /// <param name="maySplit">The write could be split if its keys were loose.</param>
-    public static string OfSeveralSlots(bool hasAnchor, bool maySplit)
+    /// <param name="missing">Has seen the same keys.</param>
+    public static string OfSeveralSlots(bool hasAnchor, bool maySplit, in MissingPrefix missing)
     {
         var remedy = hasAnchor ? "keep those of spread-keys apart from the others" : "give them one hash tag";
+        if (missing.Word is { } prefix)
+        {
+            remedy = $"a hash tag counts only in spread keys, so add {prefix} to spread-keys";
+        }
+
         var example = hasAnchor ? "" : ", such as {user:1}";
         return $"CROSSSLOT Keys in request don't hash to the same slot; {remedy}"
             + (maySplit ? ". The write is split only if ALL its keys have a prefix in the setting loose-keys" : example);
     }
 
+    /// <summary>The keys of a command outside a transaction have several slots, and the front may split it.</summary>
+    public static bool Splits(CommandSpec spec, in CallKeys keys) => keys.IsCrossSlot && spec.Crossing.MaySplit && (keys.AreLoose || spec is ReadCommand);
+
     /// <summary>For a command outside a transaction.</summary>
     /// <returns>Null: its keys have one slot, or the front may split it.</returns>
-    public static string? RefusalOfKeys(CommandSpec spec, in CallKeys keys)
+    public static string? RefusalOfKeys(CommandSpec spec, CommandArgs args, in KeyScope scope, in CallKeys keys)
     {
-        var maySplit = spec.Crossing.MaySplit;
-        return !keys.IsCrossSlot || (maySplit && (keys.AreLoose || spec is ReadCommand)) ? null : OfSeveralSlots(keys.HasAnchor, maySplit);
+        if (!keys.IsCrossSlot || Splits(spec, keys))
+        {
+            return null;
+        }
+
+        var missing = default(MissingPrefix);
+        missing.Add(spec, args, scope);
+        return OfSeveralSlots(keys.HasAnchor, spec.Crossing.MaySplit, missing);
     }
 
     /// <summary>PDEL, FLUSHDB and FLUSHALL are not atomic over shards. So their keys must have one slot, or all the spread ones must be loose.</summary>

@@ -32,7 +32,8 @@ internal static class RequestExample
     }
 
     /// <summary>A key outside the spread prefixes is shown as far as its first colon. Without one, its first digit ends it, as in <c>job42</c>.</summary>
-    private static string PrefixOf(ReadOnlySpan<byte> key, in KeyScope scope)
+    /// <remarks>A hash tag with a spread prefix is shown too. So <c>lock:{cache:a}</c> is of another kind than the locks of anchored keys.</remarks>
+    public static string PrefixOf(ReadOnlySpan<byte> key, in KeyScope scope)
     {
         var shown = scope.Rule.HasAnchor && scope.Rule.PrefixThatSpreads(scope.Database, key) is { } spread ? spread.Length : key.IndexOf((byte)':') + 1;
         if (shown == 0)
@@ -40,12 +41,14 @@ internal static class RequestExample
             shown = key.IndexOfAnyInRange((byte)'0', (byte)'9') is >= 0 and var digit ? digit : key.Length;
         }
 
-        var text = new StringBuilder();
-        foreach (var octet in key[..Math.Min(shown, CommandLimits.ForecastPrefixBytesMax)])
+        var tagAt = key.IndexOf((byte)'{') + 1;
+        if (tagAt > 0 && tagAt <= shown + 1 && scope.Rule.HasAnchor && scope.Rule.PrefixThatSpreads(scope.Database, key[tagAt..]) is { } tagged)
         {
-            _ = text.Append(octet is > (byte)' ' and < 0x7f ? (char)octet : '?');
+            shown = Math.Max(shown, tagAt + tagged.Length);
         }
 
-        return text.Length < key.Length ? $"{text}*" : $"{text}";
+        var prefix = key[..Math.Min(shown, CommandLimits.ForecastPrefixBytesMax)];
+        var text = string.Concat(Encoding.UTF8.GetString(prefix).Select(static letter => letter is ' ' or '\ufffd' ? '?' : letter));
+        return PrintableText.Of(text) + (prefix.Length < key.Length ? "*" : "");
     }
 }

@@ -7,6 +7,7 @@ namespace KvNode.Commands.Table.Shards;
 internal struct TransactionKeys
 {
     private CallKeys _keys;
+    private MissingPrefix _missing;
     private int? _watchedSlot;
     private bool _isWatchCrossSlot;
     private bool _watchesAnchor;
@@ -44,6 +45,7 @@ internal struct TransactionKeys
     {
         scope = scope with { Database = Database ?? scope.Database };
         _keys.Add(spec, args, scope);
+        _missing.Add(spec, args, scope);
         _mayPublish |= spec.Crossing is Crossing.Messages or Crossing.Anchor || spec.RunsScript;
         _hasUnsplittable |= !spec.HasKeys || !(spec.Crossing.MaySplit || CallKeys.Of(spec, args, scope) is { IsCrossSlot: false, Slot: not null });
         MayWrite |= !CallKeys.IsPlainRead(spec);
@@ -59,12 +61,14 @@ internal struct TransactionKeys
 
     /// <returns>The error if the watched keys have several slots, else null. EXEC is refused too, because a client that ignores the error must not write
     /// without its watch.</returns>
-    public string? AddWatch(in CallKeys keys)
+    public string? AddWatch(CommandSpec spec, CommandArgs args, in KeyScope scope)
     {
+        var keys = CallKeys.Of(spec, args, scope);
+        _missing.Add(spec, args, scope);
         var isCrossSlot = keys.IsCrossSlot || keys.Slot != (_watchedSlot ??= keys.Slot);
         _isWatchCrossSlot |= isCrossSlot;
         _watchesAnchor |= keys.HasAnchor;
-        return isCrossSlot ? CrossingRules.OfSeveralSlots(_watchesAnchor, maySplit: false) : null;
+        return isCrossSlot ? CrossingRules.OfSeveralSlots(_watchesAnchor, maySplit: false, _missing) : null;
     }
 
     /// <summary>The slot at whose owner it runs, unless its keys have several. Null: at the client's own node.</summary>
@@ -83,9 +87,9 @@ internal struct TransactionKeys
         var leavesWatch = _isWatchCrossSlot || (_watchedSlot is { } watched && (_keys.IsCrossSlot || slot != watched));
         if (leavesWatch || (_keys.IsCrossSlot && _hasUnsplittable))
         {
-            return CrossingRules.OfSeveralSlots(hasAnchor, maySplit: false);
+            return CrossingRules.OfSeveralSlots(hasAnchor, maySplit: false, _missing);
         }
 
-        return _keys is { IsCrossSlot: true, AreLoose: false } && MayWrite ? CrossingRules.OfSeveralSlots(hasAnchor, maySplit: true) : null;
+        return _keys is { IsCrossSlot: true, AreLoose: false } && MayWrite ? CrossingRules.OfSeveralSlots(hasAnchor, maySplit: true, _missing) : null;
     }
 }

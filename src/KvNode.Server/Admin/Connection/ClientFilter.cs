@@ -107,7 +107,7 @@ internal sealed class ClientFilter
         {
             "TYPE" => ReadType(cx.Reply, value),
             "USER" when !cx.IsForwarded && cx.Node.Users.Find(value) is null => RefuseUser(cx.Reply, value),
-            "USER" => client => client.User == text,
+            "USER" when Encoding.Latin1.GetString(value) is var user => client => client.User == user,
             "ADDR" => client => client.RemoteAddress == text,
             "LADDR" => client => client.LocalAddress == text,
             "IP" => client => IpOf(client.RemoteAddress) == text,

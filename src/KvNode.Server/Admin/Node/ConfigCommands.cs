@@ -92,6 +92,7 @@ internal static class ConfigCommands
     }
 
     /// <param name="first">The arguments from this one on are patterns for the names.</param>
+    /// <param name="settings">A value has one character for each byte.</param>
     public static void WriteMatching(ref LocalContext cx, int first, KeyValuePair<string, string>[] settings)
     {
         var wanted = new bool[settings.Length];
@@ -128,7 +129,7 @@ internal static class ConfigCommands
             if (wanted[s])
             {
                 cx.Reply.Bulk(Encoding.UTF8.GetBytes(settings[s].Key));
-                cx.Reply.Bulk(Encoding.UTF8.GetBytes(settings[s].Value));
+                cx.Reply.Bulk(Encoding.Latin1.GetBytes(settings[s].Value));
             }
         }
     }
@@ -141,7 +142,8 @@ internal static class ConfigCommands
             .Select(row => KeyValuePair.Create(row.Name, row.TextOf(ofCluster))).ToArray();
 
         // Some can also be set by a flag, which counts until CONFIG SET says something else. For save, an empty value says so too.
-        var flags = node.Settings.Where(flag => !ofCluster.Idle.ContainsKey(flag.Key)).ToArray();
+        var flags = node.Settings.Where(flag => !ofCluster.Idle.ContainsKey(flag.Key))
+            .Select(static flag => KeyValuePair.Create(flag.Key, ByteText.Encode(flag.Value))).ToArray();
         return
         [
             .. flags.Where(flag => !Array.Exists(rows, row => row.Key == flag.Key && row.Value.Length > 0)),
@@ -307,7 +309,7 @@ internal static class ConfigCommands
             if (changed is null || rows[i].TextOf(changed).Contains('\n', StringComparison.Ordinal))
             {
                 // The store keeps a line for each setting.
-                RespError.SettingRefused(reply, rows[i].Name, changed is null ? problem : "argument must be one line");
+                RespError.SettingRefused(reply, rows[i].Name, changed is null ? ByteText.Decode(problem) : "argument must be one line");
                 return null;
             }
 

@@ -179,7 +179,7 @@ internal static class SentinelCommands
 
         var (host, port) = ClusterCommands.Split(cx.Control.Addresses?.OwnSentinel ?? "");
         ConfigCommands.WriteMatching(
-            ref cx, first: 3, [new("resolve-hostnames", "yes"), new("announce-hostnames", "yes"), new("announce-ip", host), new("announce-port", Text(port))]);
+            ref cx, first: 3, [new("resolve-hostnames", "yes"), new("announce-hostnames", "yes"), new("announce-ip", ByteText.Encode(host)), new("announce-port", Text(port))]);
     }
 
     private static void Address(ref LocalContext cx)

@@ -75,7 +75,7 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
             _ = await services.Engine.TryCatchUpAsync(ReadLevel.Linearizable);
             if (!client.TryLoginAsAtFront(cx.Args[1], hash, cx.Args[3]))
             {
-                RespError.Say(cx.Reply, $"{Encoding.ASCII.GetString(LoginRefused[1..])} of user {Encoding.Latin1.GetString(cx.Args[1])}: the shards have different users");
+                RespError.Say(cx.Reply, $"{Encoding.ASCII.GetString(LoginRefused[1..])} of user {Encoding.UTF8.GetString(cx.Args[1])}: the shards have different users");
                 client.CloseAfterReply();
                 return;
             }

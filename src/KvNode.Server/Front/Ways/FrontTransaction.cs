@@ -172,7 +172,7 @@ internal sealed class FrontTransaction(FrontParts front)
     private async ValueTask WatchAsync(PendingCommand command)
     {
         var keys = CallKeys.Of(command.Spec, command.Args, front.Scope);
-        if (front.Routes.IsSharded && _transaction.AddWatch(keys) is { } refusal)
+        if (front.Routes.IsSharded && _transaction.AddWatch(command.Spec, command.Args, front.Scope) is { } refusal)
         {
             front.Refuse(refusal);
             return;

@@ -29,7 +29,7 @@ internal sealed record AccessLine(string Key, LineRecord Record, LineState State
     public string? UserName => LineRecord.UserOf(Key);
 
     /// <summary>For the log.</summary>
-    public string Name => UserName is { } name ? PrintableText.Of(Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(name))) : CommandRenames.Name;
+    public string Name => UserName is { } name ? PrintableText.Of(ByteText.Decode(name)) : CommandRenames.Name;
 
     /// <summary>The hash of <c>--requirepass</c>, which says nothing about the rights of <c>default</c>. Null for any other line.</summary>
     public string? Password => UserName is not null && Text is ['#', .. var hash] ? hash : null;

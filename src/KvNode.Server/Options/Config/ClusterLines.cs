@@ -60,8 +60,8 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
         };
 
         // The cluster keeps the bytes of a setting as Latin-1 characters.
-        var (changed, problem) = row.Change(Settings, Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(value)));
-        Settings = changed ?? throw line.Error($"{line.Name}: {problem}{Typos.Hint(value, row.Words)}");
+        var (changed, problem) = row.Change(Settings, ByteText.Encode(value));
+        Settings = changed ?? throw line.Error($"{line.Name}: {ByteText.Decode(problem)}{Typos.Hint(value, row.Words)}");
         var text = row.TextOf(changed);
         _values[name] = text.Contains('\n') ? throw line.Error($"{line.Name}: argument must be one line") : text;
     }

@@ -110,6 +110,14 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
             options = options with { MaxValueBytes = valueBytes };
         }
 
+        // Without cluster-enabled, Valkey ignores the line too.
+        if (options.IsClusterMode && lines.Last("cluster-databases") is { } databases && databases.Value() != "1")
+        {
+            _ = _ignored.RemoveAll(name => name == databases.Name);
+            _cluster.Objections.Add(databases, databases.Name, "shards have only database 0, and a client that ignores the error of SELECT, as redis-cli -n does, "
+                + "would change the keys there. With spread-keys, the anchor shard has all databases");
+        }
+
         return options with
         {
             Security = options.Security with { UserLines = _users, GrantsAllChannels = _cluster.Settings.GrantsAllChannels },

@@ -92,6 +92,6 @@ internal readonly record struct ShardTraits(long ClockMs, int Level, string Dige
         }
 
         var problem = !other.ContainsKey(names[0]) ? "is missing at the target" : own.ContainsKey(names[0]) ? "differs" : "is missing at the source";
-        return $"{names[0]} {problem}{(names.Count > 1 ? $" (and {names.Count - 1} more)" : "")}; {Remedy}";
+        return $"{ByteText.Decode(names[0])} {problem}{(names.Count > 1 ? $" (and {names.Count - 1} more)" : "")}; {Remedy}";
     }
 }

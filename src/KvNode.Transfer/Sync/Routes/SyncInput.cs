@@ -25,8 +25,7 @@ internal sealed record SyncInput(string Address, ServerAddress? Target, SyncOrde
     /// <summary>All that somebody can steer.</summary>
     public static List<SyncInput> All(ClusterSettings settings, Func<string, SyncRun?> findRun, SourceState source, bool isLeader)
     {
-        _ = SyncPair.TryParseAll(settings.SyncPairs, out var pairs);
-        var inputs = pairs.Select(pair =>
+        var inputs = SyncPair.AllIn(settings).Select(pair =>
         {
             var address = ServerAddress.Parse(pair.Source)!.ToString();
             return new SyncInput(address, ServerAddress.Parse(pair.Target), settings.SyncOrders.Of(address), findRun(address));
