@@ -33,7 +33,7 @@ public sealed class AnchorRestoreTests : IDisposable
         sharded.WaitUntil(() => Directory.GetFiles(Archive, "*.bin", SearchOption.AllDirectories).Length == 2, "a full backup is missing");
         var movedMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         sharded.WaitUntil(() => Array.TrueForAll([a, b], node => ArchivedUntil(node) > movedMs), "the archive does not catch up");
-        Array.ForEach([a, b], static node => node.Kill9());
+        Array.ForEach([a, b], static node => node.KillWithProxy());
 
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", Archive, "--all-shards", "--data", _directory.Sub("new")]);
         (a, b) = (StartOn(sharded[0], _directory.Sub($"new/{names[0]}")), StartOn(sharded[1], _directory.Sub($"new/{names[1]}")));

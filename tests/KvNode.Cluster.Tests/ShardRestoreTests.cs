@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using System.Text.RegularExpressions;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
@@ -51,6 +52,7 @@ public sealed class ShardRestoreTests
         // The second restore of one backup begins with the life that the first one has had.
         restored.Kill9();
         var again = Restore(sharded[0], backup);
+        TakeOver(sharded, again);
         WaitUntilServed(sharded, again, "bar");
         sharded.WaitUntilAgreed();
         Move(sharded, again, b, 5061, 5061);
@@ -125,7 +127,9 @@ public sealed class ShardRestoreTests
         var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
         var backup = BackUp(a);
         a.Kill9();
-        WaitUntilServed(sharded, Restore(sharded[0], backup), "bar");
+        var copy = Restore(sharded[0], backup);
+        TakeOver(sharded, copy);
+        WaitUntilServed(sharded, copy, "bar");
         b.Pause();
         a.Start();
         ExpectWaiting(sharded, a, "no answer within");
@@ -176,7 +180,29 @@ public sealed class ShardRestoreTests
         Assert.Contains("may be frozen", Text(copy, "CLUSTER", "TAKEOVER"), StringComparison.Ordinal);
         Assert.Contains("may be frozen", Text(b, "CLUSTER", "FORGET", id), StringComparison.Ordinal);
         Assert.Equal(a, sharded.MovedTo(Ask(b, "GET", "bar")));
+
+        // A proxy hangs up for a dead node, and one with health checks also for a frozen node.
         a.Kill9();
+        ExpectSilentOriginal(sharded, copy, cause: @"\((?!no answer).*");
+        a.Proxy.Dispose();
+        WaitUntilServed(sharded, copy, "bar");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ANameServerThatFailsDoesNotShowThatAFrozenShardIsGone(bool isHalf)
+    {
+        using var directory = new TempDirectory("names");
+        var names = new Names(directory.Path);
+        using var sharded = Start([1, 1], Options with { Names = names });
+        var a = sharded[0].Nodes[0];
+        var (backup, host) = (BackUp(a), a.Advertised.Split(':')[0]);
+        a.Pause();
+        names.Fail(host, isHalf);
+        var copy = Restore(sharded[0], backup);
+        ExpectSilentOriginal(sharded, copy, cause: "does not resolve.*");
+        names.Withdraw(host);
         WaitUntilServed(sharded, copy, "bar");
     }
 
@@ -186,8 +212,7 @@ public sealed class ShardRestoreTests
         using var sharded = Start([1, 1]);
         var a = sharded[0].Nodes[0];
         var backup = BackUp(a);
-        a.Kill9();
-        a.Proxy.Dispose();
+        a.KillWithProxy();
 
         // The kernel drops each call to a listener whose queue is full. The other shard's calls fill it.
         using var hole = new TcpListener(IPAddress.Loopback, a.Proxy.Port);
@@ -233,7 +258,7 @@ public sealed class ShardRestoreTests
         Assert.Equal(2, Directory.GetDirectories(archive).Length);
         var movedMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         sharded.WaitUntil(() => Array.TrueForAll([a, b], node => ArchivedUntil(node) > movedMs), "the archive does not catch up");
-        Array.ForEach([a, b], static node => node.Kill9());
+        Array.ForEach([a, b], static node => node.KillWithProxy());
 
         Assert.Contains("with slots 8000-16383", Tool.RunOk(Repository.NodeBinary, ["check", archive]).Text, StringComparison.Ordinal);
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", archive, "--all-shards", "--data", directory.Sub("new")]);
@@ -329,8 +354,8 @@ public sealed class ShardRestoreTests
         Move(sharded, b, a, 0, 99);
         Assert.Equal("+OK", Text(b, "SET", "foo", "new"));
         var late = BackUp(b);
-        a.Kill9();
-        b.Kill9();
+        a.KillWithProxy();
+        b.KillWithProxy();
 
         // Both have 8000 to 16383, and neither has 0 to 99. Both have new addresses.
         (a, b) = (Restore(sharded[0], early), Restore(sharded[1], late));
@@ -361,7 +386,7 @@ public sealed class ShardRestoreTests
         sharded.Links.Partition([a.Index], [b.Index]);
         Move(sharded, b, c, 12182, 12182);
         Assert.Equal("sealed", Moves.Last(a, "state"));
-        b.Kill9();
+        b.KillWithProxy();
         _ = Restore(sharded[1], backup);
         sharded.WaitUntil(() => Ask(a, "CLUSTER", "GETSLOTMIGRATIONS")[0].Field("state")!.Text != "sealed", "the move does not end");
         Assert.Contains("lost during the hand-over", Text(a, "CLUSTER", "GETSLOTMIGRATIONS"), StringComparison.Ordinal);
@@ -376,6 +401,7 @@ public sealed class ShardRestoreTests
         var (kept, b) = (sharded[0].WaitForLeader(), sharded[1].Nodes[0]);
         Assert.Equal("+OK", Text(kept, "SET", "foo", "1"));
         Array.ForEach([.. sharded[0].Nodes, b], static node => node.Kill9());
+        sharded[0].Nodes.Single(node => node != kept).Proxy.Dispose();
         _ = Tool.RunOk(Repository.NodeBinary, ["recover", "--force-new-cluster", "--data", kept.Data, ClusterOptions.AdvertiseFlag, kept.Advertised]);
         kept.Start();
         Assert.StartsWith("-CLUSTERDOWN", Text(kept, "GET", "foo"), StringComparison.Ordinal);
@@ -397,11 +423,18 @@ public sealed class ShardRestoreTests
         return reply;
     }
 
-    private static void ExpectSilentOriginal(ShardedCluster sharded, ClusterNode copy) => sharded.WaitUntil(
+    private static void TakeOver(ShardedCluster sharded, ClusterNode copy)
+    {
+        ExpectSilentOriginal(sharded, copy);
+        Assert.Equal("+OK", Text(copy, "CLUSTER", "TAKEOVER"));
+    }
+
+    /// <param name="cause">A pattern for the failure of the call.</param>
+    private static void ExpectSilentOriginal(ShardedCluster sharded, ClusterNode copy, string cause = "") => sharded.WaitUntil(
         () =>
         {
             _ = Refuses(copy);
-            return copy.AllLog().Contains("does not answer, and may still run", StringComparison.Ordinal);
+            return Regex.IsMatch(copy.AllLog(), cause + "does not answer, and may still run", RegexOptions.None, Regex.InfiniteMatchTimeout);
         },
         "the copy does not say why it waits");
 

@@ -2,6 +2,7 @@
 // Each such lookup writes a line to standard error. No packet leaves the machine for it.
 // A name that ends with ".listed.invalid" has a file in the directory KVRESOLVER_NAMES: the seconds that its lookup takes, and its IP address.
 // Without an address the lookup then fails, as after the timeouts of all name servers.
+// The address "half" stands for SERVFAIL for IPv4 beside an empty answer for IPv6. glibc reports that failure only to a caller that asks for IPv4 alone.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <netdb.h>
@@ -33,6 +34,10 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
         fclose(file);
         while (seconds > 0) {
             seconds = sleep(seconds);
+        }
+
+        if (fields == 2 && strcmp(address, "half") == 0) {
+            return hints != NULL && hints->ai_family == AF_INET ? EAI_AGAIN : EAI_NODATA;
         }
 
         return fields == 2 ? next(address, service, hints, found) : EAI_AGAIN;

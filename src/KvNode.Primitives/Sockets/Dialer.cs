@@ -57,8 +57,10 @@ public static class Dialer
                 }
                 catch (SocketException e)
                 {
-                    // A refusal says more than an address to which this machine has no route.
-                    failure = failure?.SocketErrorCode == SocketError.ConnectionRefused ? failure : e;
+                    if (failure is null || WeightOf(e) >= WeightOf(failure))
+                    {
+                        failure = e;
+                    }
                 }
             }
 
@@ -71,6 +73,14 @@ public static class Dialer
             attempts.ForEach(static lost => _ = CloseAsync(lost));
         }
     }
+
+    /// <summary>Callers take a refusal for proof that no server runs. So it outweighs only an address that this machine cannot use, as one without IPv6.</summary>
+    private static int WeightOf(SocketException failure) => failure.SocketErrorCode switch
+    {
+        SocketError.NetworkUnreachable or SocketError.AddressNotAvailable or SocketError.AddressFamilyNotSupported => 0,
+        SocketError.ConnectionRefused => 1,
+        _ => 2,
+    };
 
     private static async Task<Socket> AttemptAsync(IPAddress address, int port, bool isUnseen, bool isFromLoopback, CancellationToken cancellation)
     {

@@ -19,25 +19,42 @@ public static class Resolver
     private const int KeepMilliseconds = 30_000;
 
     private static readonly Lock Gate = new();
-    private static readonly Dictionary<string, Task<IPAddress[]>> Lookups = new(StringComparer.Ordinal);
-    private static readonly Dictionary<string, (Task<IPAddress[]> Result, long Until)> SlowResults = new(StringComparer.Ordinal);
+    private static readonly Dictionary<Question, Task<IPAddress[]>> Lookups = [];
+    private static readonly Dictionary<Question, (Task<IPAddress[]> Result, long Until)> SlowResults = [];
 
     /// <param name="host">A name or an IP address.</param>
     /// <param name="cancellation">Ends the wait. The system's lookup goes on.</param>
     /// <exception cref="SocketException">The name does not resolve, or too many lookups are under way.</exception>
     /// <exception cref="ArgumentException">It is no name.</exception>
-    public static async Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation)
-    {
-        if (IPAddress.TryParse(host, out var address))
-        {
-            return [address];
-        }
+    public static async Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation) =>
+        IPAddress.TryParse(host, out var address) ? [address] : await FindAsync(new Question(host, AddressFamily.Unspecified), cancellation);
 
-        var lookup = LookUpAsync(host);
+    /// <summary>The name service says that the name has neither an IPv4 nor an IPv6 address.</summary>
+    /// <remarks>An ordinary lookup cannot tell that. It asks for both kinds at once, and glibc reports "no such name" if one answer is empty and the other is SERVFAIL.</remarks>
+    public static async Task<bool> IsUnknownAsync(string host, CancellationToken cancellation)
+    {
+        return await LacksAsync(AddressFamily.InterNetwork) && await LacksAsync(AddressFamily.InterNetworkV6);
+
+        async Task<bool> LacksAsync(AddressFamily family)
+        {
+            try
+            {
+                return await FindAsync(new Question(host, family), cancellation) is [];
+            }
+            catch (SocketException e)
+            {
+                return e.SocketErrorCode == SocketError.HostNotFound;
+            }
+        }
+    }
+
+    private static async Task<IPAddress[]> FindAsync(Question question, CancellationToken cancellation)
+    {
+        var lookup = LookUpAsync(question);
         await ((Task)lookup).WaitAsync(TimeSpan.FromMilliseconds(PromptMilliseconds), cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (Gate)
         {
-            if (!lookup.IsCompleted && SlowResults.TryGetValue(host, out var kept) && Environment.TickCount64 < kept.Until)
+            if (!lookup.IsCompleted && SlowResults.TryGetValue(question, out var kept) && Environment.TickCount64 < kept.Until)
             {
                 lookup = kept.Result;
             }
@@ -46,14 +63,14 @@ public static class Resolver
         return await lookup.WaitAsync(cancellation);
     }
 
-    private static Task<IPAddress[]> LookUpAsync(string host)
+    private static Task<IPAddress[]> LookUpAsync(Question question)
     {
         lock (Gate)
         {
-            if (!Lookups.TryGetValue(host, out var lookup))
+            if (!Lookups.TryGetValue(question, out var lookup))
             {
-                Lookups[host] = lookup = Lookups.Count < LookupsMax
-                    ? BlockingCall.RunAsync("kv-dns", () => Ask(host))
+                Lookups[question] = lookup = Lookups.Count < LookupsMax
+                    ? BlockingCall.RunAsync("kv-dns", () => Ask(question))
                     : throw new SocketException((int)SocketError.TryAgain, $"the name server has not answered {LookupsMax} earlier lookups");
             }
 
@@ -61,30 +78,29 @@ public static class Resolver
         }
     }
 
-    private static IPAddress[] Ask(string host)
+    private static IPAddress[] Ask(Question question)
     {
         var began = Environment.TickCount64;
         try
         {
-            return Dns.GetHostAddresses(host);
+            return Dns.GetHostAddresses(question.Host, question.Family);
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.TryAgain && Environment.TickCount64 - began >= SlowMilliseconds)
         {
-            // Callers tell a timeout from a refusal: the host may well be running.
             throw new SocketException((int)SocketError.TimedOut, "no name server answers");
         }
         finally
         {
-            End(host, Environment.TickCount64 - began);
+            End(question, Environment.TickCount64 - began);
         }
     }
 
-    private static void End(string host, long tookMilliseconds)
+    private static void End(Question question, long tookMilliseconds)
     {
         lock (Gate)
         {
-            _ = SlowResults.Remove(host);
-            if (!Lookups.Remove(host, out var lookup) || tookMilliseconds < SlowMilliseconds)
+            _ = SlowResults.Remove(question);
+            if (!Lookups.Remove(question, out var lookup) || tookMilliseconds < SlowMilliseconds)
             {
                 return;
             }
@@ -95,7 +111,9 @@ public static class Resolver
             }
 
             // The result must outlast the next lookup, which may be as slow.
-            SlowResults[host] = (lookup, Environment.TickCount64 + tookMilliseconds + KeepMilliseconds);
+            SlowResults[question] = (lookup, Environment.TickCount64 + tookMilliseconds + KeepMilliseconds);
         }
     }
+
+    private sealed record Question(string Host, AddressFamily Family);
 }

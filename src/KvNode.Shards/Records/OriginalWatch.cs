@@ -59,9 +59,9 @@ internal sealed class OriginalWatch(IFeatureHost host)
             _latest = Array.Find(records, record => record.Id == original.Id && record.Cluster != host.ClusterId && record.IsNewerThan(_latest ?? original)) ?? _latest;
         }
 
-        if (!_isSilenceWaived && (await RollCall.TakeAsync(host, Originals, cancellation)).Silent is { } address)
+        if (!_isSilenceWaived && (await RollCall.TakeAsync(host, Originals, cancellation)).Silent is { } member)
         {
-            throw new IOException($"the original's member at {address} does not answer, and may still run. If all its nodes are stopped for good, send CLUSTER TAKEOVER");
+            throw new IOException($"the original's member at {member} does not answer, and may still run. If all its nodes are stopped for good, send CLUSTER TAKEOVER");
         }
     }
 

@@ -3,10 +3,11 @@ using KvNode.Raft.Transport;
 
 namespace KvNode.Shards.Records;
 
-/// <summary>The result of calling each member of a record once. A member is gone only if its address refuses the call, or has another cluster.</summary>
+/// <summary>The result of calling each member of a record once. A member is gone only if another cluster answers at its address,
+/// or if the failure of the call proves it (<see cref="PeerSilence.ProvesAbsenceAsync"/>).</summary>
 /// <param name="Running">A member that answers.</param>
 /// <param name="Stalled">An address that accepts the connection and sends nothing, as a frozen process does.</param>
-/// <param name="Silent">An address that is stalled or out of reach.</param>
+/// <param name="Silent">For people: the address of a member that neither answers nor is gone, and the failure of its call.</param>
 internal sealed record RollCall(string? Running = null, string? Stalled = null, string? Silent = null)
 {
     public static async Task<RollCall> TakeAsync(IFeatureHost host, ShardRecord[] records, CancellationToken cancellation)
@@ -21,7 +22,9 @@ internal sealed record RollCall(string? Running = null, string? Stalled = null, 
             }
             catch (IOException e)
             {
-                return new RollCall(Stalled: PeerSilence.IsStalled(e) ? member.Address : null, Silent: PeerSilence.IsUnanswered(e) ? member.Address : null);
+                return new RollCall(
+                    Stalled: PeerSilence.IsStalled(e) ? member.Address : null,
+                    Silent: await IsGoneAsync(member.Address, e, cancellation) ? null : $"{member.Address} ({e.Message})");
             }
         }));
         return calls.Aggregate(new RollCall(), static (all, one) => new RollCall(all.Running ?? one.Running, all.Stalled ?? one.Stalled, all.Silent ?? one.Silent));
@@ -34,6 +37,18 @@ internal sealed record RollCall(string? Running = null, string? Stalled = null, 
         if (Stalled is not null)
         {
             throw new IOException($"the member at {Stalled} accepts connections and does not answer, so it may be frozen: stop it for good, and try again");
+        }
+    }
+
+    private static async Task<bool> IsGoneAsync(string address, IOException failure, CancellationToken cancellation)
+    {
+        try
+        {
+            return await ShardConnection.WithinAsync(ShardLimits.ShardAnswerMilliseconds, token => PeerSilence.ProvesAbsenceAsync(failure, address, token), cancellation);
+        }
+        catch (IOException)
+        {
+            return false;
         }
     }
 }

@@ -169,6 +169,13 @@ internal sealed class ClusterNode : IDisposable
 
     public void Kill9() => Process.Kill9();
 
+    /// <summary>Its advertised address then refuses connections for good. A proxy without its node would accept them, and hang up.</summary>
+    public void KillWithProxy()
+    {
+        Kill9();
+        Proxy.Dispose();
+    }
+
     public void Pause()
     {
         Process.Freeze();

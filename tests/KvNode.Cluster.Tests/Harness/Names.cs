@@ -39,6 +39,14 @@ internal sealed class Names(string folder)
         }
     }
 
+    /// <summary>From now on the name server says SERVFAIL at once.</summary>
+    /// <param name="isHalf">It still says that the name has no IPv6 address.</param>
+    public void Fail(string host, bool isHalf)
+    {
+        _pending[host] = (isHalf ? "0 half" : "0", DueMs: 0);
+        Poll();
+    }
+
     public void Withdraw(string host)
     {
         _ = _published.Remove(host);
