@@ -21,6 +21,9 @@ internal static class ExitCodes
     /// <summary>An action of <c>kvnode shards</c> has no plan, or could not finish it.</summary>
     public const int NotDone = Differs;
 
+    /// <summary><c>kvnode backup</c> has written the file of one shard, and nobody has asked for only one.</summary>
+    public const int OneShard = Differs;
+
     /// <summary>EX_USAGE: a flag, a value or the content of a settings file is wrong; nothing was touched.</summary>
     public const int Usage = 64;
 
@@ -70,7 +73,7 @@ internal static class ExitCodes
     public static IReadOnlyList<(int Code, string Meaning)> Table { get; } =
     [
         (Ok, "done, or stopped cleanly (SHUTDOWN, SIGTERM, SIGINT)"),
-        (Differs, "the servers that were compared differ, the reply to kvnode cli is an error, a shard is down, or a change of shards is not done"),
+        (Differs, "the servers that were compared differ, the reply to kvnode cli is an error, a shard is down, a change of shards is not done, or a backup has only one shard"),
         (Usage, "wrong flag, value or settings file; nothing was touched"),
         (BadData, "log, store or snapshot corrupt, truncated or not ours"),
         (NoInput, "the file or directory to read is missing, or a running node has lost its files"),

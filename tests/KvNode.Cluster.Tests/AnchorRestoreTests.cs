@@ -36,7 +36,7 @@ public sealed class AnchorRestoreTests : IDisposable
         Array.ForEach([a, b], static node => node.KillWithProxy());
 
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", Archive, "--all-shards", "--data", _directory.Sub("new")]);
-        (a, b) = (StartOn(sharded[0], _directory.Sub($"new/{names[0]}")), StartOn(sharded[1], _directory.Sub($"new/{names[1]}")));
+        (a, b) = (sharded[0].StartOn(_directory.Sub($"new/{names[0]}")), sharded[1].StartOn(_directory.Sub($"new/{names[1]}")));
         sharded.WaitUntil(() => !Meet(b, a).IsError, "the restored shards do not meet");
         sharded.WaitUntil(() => !Ask(a, "GET", Anchored).IsError && !Ask(b, "GET", Spread).IsError, "the restored shards do not serve");
         RequireAnchoredKeys(a);
@@ -78,15 +78,6 @@ public sealed class AnchorRestoreTests : IDisposable
         }
     }
 
-    private static ClusterNode StartOn(Harness.Cluster shard, string data)
-    {
-        var node = shard.Add();
-        Directory.Delete(node.Data);
-        Directory.Move(data, node.Data);
-        node.Start();
-        return node;
-    }
-
     private static long ArchivedUntil(ClusterNode node) =>
         DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - (long)Math.Min(int.MaxValue, (ulong)long.Parse(
             RaftInfo.Parse(Ask(node, "INFO", "persistence").Text).Fields["archive_age_ms"], CultureInfo.InvariantCulture));
@@ -120,7 +111,7 @@ public sealed class AnchorRestoreTests : IDisposable
     {
         var name = Path.GetRandomFileName();
         var (backup, data) = (_directory.Sub($"{name}.bin"), _directory.Sub(name));
-        _ = Tool.RunOk(Repository.NodeBinary, ["backup", anchor.Advertised, backup]);
+        _ = Tool.RunOk(Repository.NodeBinary, ["backup", anchor.Advertised, backup, "--one-shard"]);
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", backup, "--detach", "--data", data]);
         using var copy = NodeProcess.Start(data);
         using var client = copy.Connect();

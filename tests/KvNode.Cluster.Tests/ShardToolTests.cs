@@ -68,8 +68,11 @@ public sealed class ShardToolTests : IDisposable
         Assert.Equal(("+OK", "+OK"), (Ask(a, "SET", "foo", "moves").ToString(), Ask(a, "SET", "bar", "stays").ToString()));
         Assert.Equal("+OK", Ask(a, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "10000", "16383", "NODE", IdOf(b)).ToString());
         sharded.WaitUntil(() => Ask(a, "CLUSTER", "GETSLOTMIGRATIONS")[0].Field("state")!.Text == "success", "the job does not end");
-        var one = Tool.RunOk(Repository.NodeBinary, ["backup", a.Advertised, _directory.Sub("one.bin")]).Text;
-        Assert.Matches(@"10000 of 16384 slots at epoch \d+: 0-9999\nWARNING: .* --all-shards", one);
+        string[] saveOne = ["backup", a.Advertised, _directory.Sub("one.bin")];
+        var one = Tool.Run(Repository.NodeBinary, saveOne);
+        Assert.Equal((ExitCodes.OneShard, true), (one.ExitCode, File.Exists(saveOne[^1])));
+        Assert.Matches(@"10000 of 16384 slots at epoch \d+: 0-9999\n.* --all-shards .* --one-shard", one.Text + one.Errors);
+        _ = Tool.RunOk(Repository.NodeBinary, [.. saveOne, "--one-shard"]);
 
         var all = Directory.CreateDirectory(_directory.Sub("all")).FullName;
         string[] saveAll = ["backup", "--all-shards", b.Advertised, all];

@@ -58,6 +58,17 @@ public sealed class BackupToolTests : IDisposable
     }
 
     [Fact]
+    public void ANodeWithAPasswordGetsTheAdviceHowToGiveIt()
+    {
+        Assert.Equal("+OK", _client.Text("CONFIG", "SET", "requirepass", "word"));
+        var address = $"127.0.0.1:{_node.Port}";
+        Assert.All(
+            [Fetch(address), Tool.Run(Repository.NodeBinary, ["backup", address, _directory.Path, "--all-shards"])],
+            result => Assert.Matches($"NOAUTH.* REDISCLI_AUTH .* redis://USER:PASSWORD@{address}", result.Errors));
+        Assert.Equal(ExitCodes.Success, Fetch($"redis://default:word@{address}").ExitCode);
+    }
+
+    [Fact]
     public void ClientsThatTakeNothingStopNeitherWritesNorTheNodesEnd()
     {
         var idle = Enumerable.Range(0, 4).Select(_ => _node.Connect()).ToList();

@@ -33,4 +33,7 @@ public static class ExitCodes
 
     /// <summary>A backup is written, but may lack the newest writes.</summary>
     public const int Stale = 80;
+
+    /// <summary>A backup is written, but has only one shard.</summary>
+    public const int OneShard = 1;
 }

@@ -14,8 +14,8 @@ internal static class Histories
         new(cluster, In(store).Where(id => id.Cluster == cluster).Select(static id => id.Branch).DefaultIfEmpty(1).Max());
 
     /// <summary>
-    /// Finds the history that a person means. Without a name, all histories must descend from one cluster. The choice is the last one that began
-    /// before the moment, unless another one was still running then.
+    /// Finds the history that a person means. Without a name, all histories must descend from one cluster, except those of removed shards.
+    /// The choice is the last one that began before the moment, unless another one was still running then.
     /// </summary>
     /// <param name="name">The value of <c>--history</c>: a history's name, or a beginning of it that fits no other. A shard's id names all its histories.</param>
     /// <param name="timeMs">The moment that is wanted; null: the end, or an index.</param>
@@ -34,14 +34,19 @@ internal static class Histories
         }
 
         var all = LoadAll(store);
-        var candidates = all.FindAll(history => named.Contains(history.Id));
+        var candidates = name is null ? WithoutRemovedShards(all, timeMs) : all.FindAll(history => named.Contains(history.Id));
         var chosen = candidates.FindLast(history => history.BegunMs <= (timeMs ?? long.MaxValue)) ?? candidates[0];
         var isClear = AreRelated(candidates) && chosen.Ranges.Count > 0
             && candidates.TakeWhile(history => history != chosen).All(earlier => earlier.ActiveUntilMs <= chosen.BegunMs && !IsDetachedFrom(earlier));
-        return isClear ? candidates[..(candidates.IndexOf(chosen) + 1)] : throw new HistoryChoiceException($"{store.Location} has several histories", all);
+        return isClear ? candidates[..(candidates.IndexOf(chosen) + 1)] : throw Several(store, all);
 
         bool IsDetachedFrom(History earlier) => earlier.Shard is { HasLeft: false } shard && chosen.Shard?.Ids.Contains(shard.Id) != true;
     }
+
+    /// <summary>The refusal to choose.</summary>
+    public static HistoryChoiceException Several(IObjectStore store, List<History> all) => all.Count(static history => history.Shard is not null) > 1
+        ? new($"{store.Location} has several histories", all, "Restore those of shards together with --all-shards, or choose one with --history")
+        : new($"{store.Location} has several histories", all);
 
     /// <param name="name">As for <see cref="Choose"/>, but it may fit several. Null: all.</param>
     /// <returns>At least one.</returns>
@@ -114,6 +119,17 @@ internal static class Histories
         + (history.Label is { Parent: not 0 and var parent } ? $", from cluster {parent:x16}" : "")
         + (history.Shard is { } shard ? $", {shard.Text}" : "")
         + $": {history.Coverage}";
+
+    /// <summary>A cluster that has drained its other shards has all keys again. The notes do not say since when, so the caller must look at the restored state.</summary>
+    private static List<History> WithoutRemovedShards(List<History> all, long? timeMs)
+    {
+        var roster = new ShardRoster(all);
+        var removed = all.FindAll(roster.IsRemoved);
+        var rest = all.Except(removed).ToList();
+
+        // A shard that is older than the remaining one may have had all keys at that moment, while the remaining one was an empty cluster.
+        return rest.Count == 0 || removed.Exists(history => history.BegunMs < rest[0].BegunMs && timeMs <= history.ActiveUntilMs) ? all : rest;
+    }
 
     private static string HintForShardFiles(IObjectStore store) =>
         store.List("").Exists(static item => item.Name.StartsWith("shard-", StringComparison.Ordinal) && item.Name.EndsWith(".bin", StringComparison.Ordinal))

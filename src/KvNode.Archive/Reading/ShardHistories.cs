@@ -5,7 +5,14 @@ namespace KvNode.Archive.Reading;
 /// <summary>The histories of one Redis Cluster at one moment. Their notes tell only the latest state, so the restored states decide who belongs to it.</summary>
 internal sealed class ShardHistories
 {
+    // Of all shards in the location. A shard that has left names no other one in its note, and no other one names it.
     private readonly List<History> _shards;
+
+    // The histories that the notes link to the Redis Cluster that is meant.
+    private readonly List<History> _family;
+
+    // A restore begins with these if no history of the family was a shard at the moment, because all shards of that time have been drained since.
+    private readonly List<History> _formerShards;
 
     // The histories that end with a clean shutdown.
     private readonly List<History> _stopped;
@@ -24,23 +31,24 @@ internal sealed class ShardHistories
     {
         var named = Histories.Named(store, name);
         var all = Histories.LoadAll(store);
-        var shards = all.FindAll(static history => history.Shard is not null);
-        var newest = shards.Where(history => named.Contains(history.Id)).MaxBy(static history => (!history.Shard!.HasLeft, history.ActiveUntilMs))
+        _shards = all.FindAll(static history => history.Shard is not null);
+        var newest = _shards.Where(history => named.Contains(history.Id)).MaxBy(static history => (!history.Shard!.HasLeft, history.ActiveUntilMs))
             ?? throw new FileNotFoundException(
                 $"{store.Location} has no history of a shard{(name is null ? "" : $" by the name '{name}'")}. "
                 + "Release 1.1.0 does not mark them: restore each of those with --history");
-        _shards = FamilyOf(newest, shards);
-        if (name is null && shards.Except(_shards).Any(static history => !history.Shard!.HasLeft))
+        _family = FamilyOf(newest, _shards);
+        _formerShards = name is null && timeMs is not null ? [.. _shards.Except(_family)] : [];
+        if (name is null && _shards.Except(_family).Any(static history => !history.Shard!.HasLeft))
         {
             throw new HistoryChoiceException($"{store.Location} has the shards of several Redis Clusters", all);
         }
 
-        newest = _shards.MaxBy(static history => (!history.Shard!.HasLeft, history.ActiveUntilMs))!;
+        newest = _family.MaxBy(static history => (!history.Shard!.HasLeft, history.ActiveUntilMs))!;
         Latest = timeMs is not null ? []
             : [.. newest.Shard!.Others.Append(newest.Shard.Id).Select(id => Of(id, long.MaxValue)).OfType<History>().Where(static history => history.Shard!.Slots.Length > 0)];
         _stopped = _shards.FindAll(static history => CleanStop.TimeOf(history) is not null);
         _isToEnd = isToEnd;
-        _endMs = _shards.Max(EndMsOf);
+        _endMs = _family.Max(EndMsOf);
         CommonMs = timeMs ?? Latest.DefaultIfEmpty(newest).Min(history => _stopped.Contains(history) ? _endMs : history.Clock.WallOf(history.RangeAtEnd().UntilMs));
     }
 
@@ -54,8 +62,8 @@ internal sealed class ShardHistories
     public List<History> Latest { get; }
 
     /// <summary>The histories that may be of a shard at the moment. The shards that have stayed come first, and among them the oldest.</summary>
-    public IEnumerable<History> Candidates => _shards.Where(history => history == Of(history.Shard!.Id, TimeMs))
-        .OrderBy(static history => history.Shard!.HasLeft).ThenByDescending(history => Math.Min(history.ActiveUntilMs, TimeMs));
+    public IEnumerable<History> Candidates => _family.Concat(_formerShards).Where(history => history == Of(history.Shard!.Id, TimeMs))
+        .OrderBy(history => (!_family.Contains(history), history.Shard!.HasLeft)).ThenByDescending(history => Math.Min(history.ActiveUntilMs, TimeMs));
 
     /// <returns>Null: the location has no history of that shard.</returns>
     public History? Of(ulong shard) => Of(shard, TimeMs);

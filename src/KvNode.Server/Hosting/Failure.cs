@@ -34,6 +34,7 @@ internal sealed record Failure(int ExitCode, string Message)
         JoinRefusedException or LevelTooLowException => new(ExitCodes.JoinRefused, exception.Message),
         NodeRemovedException => new(ExitCodes.Removed, exception.Message),
         NativeLibraryMissingException or DllNotFoundException => new(ExitCodes.LibraryMissing, exception.Message),
+        OneShardException => new(ExitCodes.OneShard, exception.Message),
         DirectoryLockedException => new(ExitCodes.InUse, exception.Message),
         ListenException { InnerException: { } cause } => Of(cause) with { Message = exception.Message },
         CannotCreateException => new(ExitCodes.CannotCreate, exception.Message),
@@ -59,3 +60,6 @@ internal sealed record Failure(int ExitCode, string Message)
 
 /// <summary>The source of a restore does not hold the state that was asked for.</summary>
 internal sealed class MomentNotFoundException(string message) : IOException(message);
+
+/// <summary>A backup has only one shard, and its caller may take it for the whole cluster.</summary>
+internal sealed class OneShardException(string message) : IOException(message);

@@ -21,7 +21,7 @@ internal sealed class CheckArguments
             Options = { _history, _allowUnencrypted, flags.BackupKey, flags.BackupAddressing },
             Inherited = [flags.Config],
             OtherEntries = [HelpEntry.Of(flags.LogDirectory) with { Meaning = "Directory of the node's Raft log, if it is not the data directory." }],
-            Details = "It changes no data. The exit code is 65 if it finds damage. See docs/operation.md and docs/backup.md.",
+            Details = "It changes no data. The exit code is 65 if it finds damage, and 66 if a shard has no history. See docs/operation.md and docs/backup.md.",
             Examples = ["check /var/lib/kvnode", "check s3://backups/kvnode --backup-key-file backup.key"],
             Read = (result, _) => Read(result, result.GetValue(flags.LogDirectory)),
         };

@@ -46,7 +46,7 @@ internal abstract record Invocation
     public sealed record ListLog(LogQuery Query) : Invocation;
 
     /// <param name="File">A directory, for all shards.</param>
-    public sealed record Backup(ServerAddress Server, string File, bool IsOfAllShards) : Invocation;
+    public sealed record Backup(ServerAddress Server, string File, bool IsOfAllShards, bool IsOfOneShard) : Invocation;
 
     /// <param name="Wait">For the connection and the reply together; zero is for ever.</param>
     public sealed record Cli(ServerAddress Server, string[] Command, TimeSpan Wait) : Invocation;

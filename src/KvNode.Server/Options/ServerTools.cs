@@ -21,7 +21,11 @@ internal sealed class ServerTools(Func<string, string?> environment)
     public ToolCommand Backup() => new("backup", "Fetch the state of a running node into a file.")
     {
         Arguments = { ToolCommand.Operand("SERVER", AddressForms), ToolCommand.Operand("FILE", "It gets this name when it is complete and verified.") },
-        Options = { ToolCommand.BareSwitch("--all-shards", "Fetches each shard of the server's cluster. FILE is then an existing directory.") },
+        Options =
+        {
+            ToolCommand.BareSwitch("--all-shards", "Fetches each shard of the server's cluster. FILE is then an existing directory."),
+            ToolCommand.BareSwitch("--one-shard", "Accepts a file with only the keys of the server's shard. Otherwise its exit code is 1."),
+        },
         Details = "REDISCLI_AUTH is the password. The exit code is 80 if the node may lack the newest writes. See docs/reference/backup.md.",
         Examples = ["backup 127.0.0.1:4920 state.bin", "backup 10.0.0.1:4920 /mnt/backups --all-shards"],
         Read = (result, _) => ReadBackup(result),
@@ -68,9 +72,15 @@ internal sealed class ServerTools(Func<string, string?> environment)
             return new Invocation.Refuse(problem);
         }
 
+        var (isOfAll, isOfOne) = (result.GetValue<bool>("--all-shards"), result.GetValue<bool>("--one-shard"));
+        if (isOfAll && isOfOne)
+        {
+            return new Invocation.Refuse("--all-shards and --one-shard exclude each other");
+        }
+
         var server = ServerAddress.Require(address);
         server = server.Password.Length > 0 ? server : server.WithLogin(user: null, environment("REDISCLI_AUTH"));
-        return new Invocation.Backup(server, result.GetRequiredValue<string>("FILE"), result.GetValue<bool>("--all-shards"));
+        return new Invocation.Backup(server, result.GetRequiredValue<string>("FILE"), isOfAll, isOfOne);
     }
 
     private Invocation ReadMoveSlots(ParseResult result)

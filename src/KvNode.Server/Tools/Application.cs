@@ -77,7 +77,7 @@ internal static class Application
             case Invocation.Backup { IsOfAllShards: true } backup:
                 return StatusWriter.RunOnConsole(output => ShardsBackupTool.Run(backup.Server, backup.File, output));
             case Invocation.Backup backup:
-                return StatusWriter.RunOnConsole(output => BackupTool.Run(backup.Server, backup.File, output));
+                return StatusWriter.RunOnConsole(output => BackupTool.Run(backup.Server, backup.File, backup.IsOfOneShard, output));
             case Invocation.Cli cli:
                 return await CliTool.RunAsync(cli, Console.OpenStandardOutput(), Console.OpenStandardError());
             case Invocation.Tool other:

@@ -12,12 +12,13 @@ using KvNode.Server.Options;
 namespace KvNode.Server.Tools;
 
 /// <summary><c>kvnode check ARCHIVE</c>: reads each object of each history, and says what can be restored. It changes nothing, and the cluster may be running.</summary>
-/// <remarks>The last line is <c>sound</c>, <c>damaged</c> or <c>not verified</c>.</remarks>
+/// <remarks>The last line is <c>sound</c>, <c>damaged</c>, <c>not verified</c> or <c>incomplete</c>.</remarks>
 internal sealed class ArchiveCheck : IDisposable
 {
     private readonly Invocation.Check _check;
     private readonly TextWriter _output;
     private readonly KeyedStore _store;
+    private readonly List<History> _histories = [];
     private readonly HashSet<string> _said = new(StringComparer.Ordinal);
 
     // Of the history in hand: the entries that the objects of each key cover, and the last entry that cannot be read.
@@ -65,8 +66,18 @@ internal sealed class ArchiveCheck : IDisposable
             _ = Attempt(() => Check(id));
         }
 
-        _output.WriteLine(_isDamaged ? "damaged" : _lacksKey ? "not verified" : "sound");
-        return _isDamaged ? ExitCodes.BadData : _lacksKey ? ExitCodes.Usage : ExitCodes.Ok;
+        // Without its key, a history does not say which shard it is of.
+        var missing = _check.History is not null || _lacksKey ? [] : MissingShard.In(new ShardRoster([.. _histories.OrderBy(static history => history.BegunMs)]));
+        missing.ForEach(shard => _output.WriteLine(shard.Text));
+        var (verdict, exitCode) = (_isDamaged, _lacksKey, missing.Exists(static shard => shard.HasSlots)) switch
+        {
+            (true, _, _) => ("damaged", ExitCodes.BadData),
+            (_, true, _) => ("not verified", ExitCodes.Usage),
+            (_, _, true) => ("incomplete", ExitCodes.NoInput),
+            _ => ("sound", ExitCodes.Ok),
+        };
+        _output.WriteLine(verdict);
+        return exitCode;
     }
 
     public void Dispose() => _store.Dispose();
@@ -75,6 +86,7 @@ internal sealed class ArchiveCheck : IDisposable
     {
         var inventory = Inventory.TryRead(_store, id);
         var history = History.Load(_store, id, Damage);
+        _histories.Add(history);
         _output.WriteLine($"history {Histories.Describe(history)}");
         _output.WriteLine(CleanStop.Describe(history));
         CheckNames(history, inventory);

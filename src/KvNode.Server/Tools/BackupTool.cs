@@ -6,6 +6,7 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Native;
 using KvNode.Protocol.Client;
+using KvNode.Server.Hosting;
 using KvNode.Storage.Snapshots;
 
 namespace KvNode.Server.Tools;
@@ -13,8 +14,9 @@ namespace KvNode.Server.Tools;
 /// <summary><c>kvnode backup HOST:PORT FILE</c>: fetches a node's state. The file gets its name when all of it is verified and on the disk.</summary>
 internal static class BackupTool
 {
+    /// <param name="isOfOneShard">The value of <c>--one-shard</c>.</param>
     /// <returns>The process's exit code.</returns>
-    public static int Run(ServerAddress server, string file, TextWriter output)
+    public static int Run(ServerAddress server, string file, bool isOfOneShard, TextWriter output)
     {
         var path = Path.GetFullPath(file);
 
@@ -25,7 +27,7 @@ internal static class BackupTool
         }
 
         CheckTool.RequireDirectory(Path.GetDirectoryName(path)!);
-        using var client = RespClient.Open(server);
+        using var client = Open(server);
         using var folder = new DirectoryStore(Path.GetDirectoryName(path)!);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, DeleteDraft);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, DeleteDraft);
@@ -33,14 +35,27 @@ internal static class BackupTool
         var backup = Fetch(client, server, draft, output as IJobProgress);
         draft.Commit();
         backup.Report(file, output);
-        if (!backup.Slots.Equals(backup.Rule.Slots))
+        if (!isOfOneShard && !backup.Slots.Equals(backup.Rule.Slots))
         {
-            output.WriteLine($"WARNING: {server} is one shard, and the backup lacks the keys of the others. --all-shards saves them all");
+            throw new OneShardException($"{server} is one shard, so {file} lacks the keys of the others. --all-shards saves them all, and --one-shard accepts such a file");
         }
 
         return backup.IsCurrent ? ExitCodes.Ok : ExitCodes.Stale;
 
         void DeleteDraft(PosixSignalContext _) => folder.DeleteDraftsOf(Path.GetFileName(path));
+    }
+
+    /// <exception cref="IOException">There is no server, or it refuses the login.</exception>
+    public static RespClient Open(ServerAddress server)
+    {
+        try
+        {
+            return RespClient.Open(server);
+        }
+        catch (ServerException e) when (e.NeedsPassword)
+        {
+            throw new IOException($"{e.Message} Set REDISCLI_AUTH to the password, or write the address as redis://USER:PASSWORD@{server}", e);
+        }
     }
 
     /// <summary>Writes the node's state to the draft, and verifies it. The connection ends with that.</summary>
@@ -102,8 +117,7 @@ internal static class BackupTool
             }
             catch (IOException e)
             {
-                var advice = e.Message.StartsWith("NOAUTH", StringComparison.Ordinal) ? " Set REDISCLI_AUTH." : "";
-                throw new IOException($"{server} has sent no whole backup: {e.Message}{advice}", e);
+                throw new IOException($"{server} has sent no whole backup: {e.Message}", e);
             }
         }
     }

@@ -157,6 +157,16 @@ internal sealed class Cluster : IDisposable
         return node;
     }
 
+    /// <summary>Moves a data directory to a new node, and starts that.</summary>
+    public ClusterNode StartOn(string data)
+    {
+        var node = Add();
+        Directory.Delete(node.Data);
+        Directory.Move(data, node.Data);
+        node.Start();
+        return node;
+    }
+
     /// <summary>A place for a process that is no member, with the flags and the program of this one. The links do not harm its connections.</summary>
     public ClusterNode AddOutsider(ClusterNode like)
     {

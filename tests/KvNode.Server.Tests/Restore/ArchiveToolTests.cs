@@ -228,6 +228,37 @@ public sealed class ArchiveToolTests : LetterArchive
         Assert.Equal("22233", List(ExitCodes.Ok, "up to 2 of these lines repeat a write", new LogQuery(Store.Location)));
     }
 
+    [Fact]
+    public void CheckAndLogNameAShardWithSlotsThatHasNoHistory()
+    {
+        _ = (Backup(1), Log(2, 3));
+        End(3);
+        new ShardNote([5], [6], "0-16383").Write(Store, Own);
+        Check(ExitCodes.Ok, "has no history here. The other shards have all hashed slots\nsound\n");
+        new ShardNote([5], [6], "0-99").Write(Store, Own);
+        Check(ExitCodes.NoInput, $"shard {6:x16} has no history here, and no history has the slots 100-16383");
+        Assert.EndsWith("\nincomplete\n", Said, StringComparison.Ordinal);
+        Assert.Equal("23", List(ExitCodes.NoInput, $"not whole: shard {6:x16} has no history", new LogQuery(Store.Location)));
+        Assert.Equal("23", List(ExitCodes.Ok, "", new LogQuery(Store.Location) { History = $"{Own}" }));
+    }
+
+    /// <summary>The second shard comes at second 4, and is drained at second 6. It may have stopped before it could note that.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void LogReadsAllShardsAndMissesNothingOutsideTheLifeOfOne(bool hasNoted)
+    {
+        var drained = new HistoryId(0xA0, 1);
+        _ = (Backup(1), Log(2, 9), Backup(4, drained), Log(5, 6, drained));
+        new ShardNote([5], [], "0-16383").Write(Store, Own);
+        new ShardNote([6], hasNoted ? [] : [5], "").Write(Store, drained);
+        var query = new LogQuery(Store.Location);
+        Assert.Equal("2345678956", List(ExitCodes.Ok, $"history {drained}", query));
+        Assert.Equal("34567856", List(ExitCodes.Ok, "", query with { SinceMs = TimeOf(3), UntilMs = TimeOf(8) }));
+        Assert.Equal("89", List(ExitCodes.Ok, "", query with { SinceMs = TimeOf(8) }));
+        Assert.Equal(Letters[..9], Restore(ToEnd));
+    }
+
     private void Check(int exitCode, string message, string keyFile = "") => Run(exitCode, message, output =>
     {
         using var tool = new ArchiveCheck(new Invocation.Check(Store.Location, "") { KeyFile = keyFile }, output);

@@ -159,6 +159,25 @@ public sealed class RestoreShardsTests : LetterArchive
         Assert.Contains("restored 2 shards", Said, StringComparison.Ordinal);
     }
 
+    /// <summary>Only the notes tell of the later drain. If both are drained, shard 9 has come later and got their slots.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AMomentBeforeADrainHasTheDrainedShards(bool areBothDrained)
+    {
+        WriteMove(takenAt: 11);
+        new ShardNote([Source], [], areBothDrained ? "" : "0-16383").Write(Store, new HistoryId(0xA0 + Source, 1));
+        new ShardNote([Target], [], "").Write(Store, new HistoryId(0xA0 + Target, 1));
+        if (areBothDrained)
+        {
+            WriteHistory(9, new ShardNote([9], [], "0-16383"), until: 30, (18, Admit(9, Source)));
+        }
+
+        Run(AllShards with { ToTimeMs = TimeOf(15) });
+        Assert.Contains("restored 2 shards", Said, StringComparison.Ordinal);
+        Refuse(ExitCodes.Usage, "--all-shards", ToEnd with { ToTimeMs = TimeOf(15) });
+    }
+
     private static MachineNode Open(RestoreOptions options, ulong shard) => new(Path.Combine(options.DataDirectory, $"shard-{shard:x16}"));
 
     private static byte[] Command(string words) => CopyNode.Encode(words.Split(' '));

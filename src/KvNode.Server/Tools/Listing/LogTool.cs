@@ -117,24 +117,33 @@ internal sealed class LogTool : IDisposable
                 $"{store.Location} has neither an archive nor a node's log; a node with --log-dir has its log there{Histories.HintForHistory(store)}");
         }
 
-        var line = Histories.ChooseWithEarlier(store, _query.History, _query.UntilMs == long.MaxValue ? null : _query.UntilMs);
+        var readsAllShards = _query.History is null && ids.Exists(id => ShardNote.TryRead(store, id) is not null);
+        var roster = new ShardRoster(readsAllShards ? Histories.LoadAll(store) : []);
+        var lines = roster.ListLines() is [_, _, ..] ofShards
+            ? ofShards.ConvertAll(line => line.FindAll(history => history == line[0] || history.BegunMs <= _query.UntilMs))
+            : [Histories.ChooseWithEarlier(store, _query.History, _query.UntilMs == long.MaxValue ? null : _query.UntilMs)];
+
+        // A shard that came later, or was removed, lacks no write outside its life.
+        var newest = lines.ConvertAll(static line => line[^1]).FindAll(history => lines.Count == 1 || !roster.IsRemoved(history));
 
         // The last entry may be a millisecond later than the time that its segment promises.
-        var wanted = line.FindAll(history => history == line[^1] || history.ActiveUntilMs + 1 >= _query.SinceMs);
+        var wanted = lines.SelectMany(static line => line).Where(history => newest.Contains(history) || history.ActiveUntilMs + 1 >= _query.SinceMs).ToList();
         if (ids.Count > wanted.Count)
         {
             Note($"other histories there, which --history chooses: {string.Join(", ", ids.Except(wanted.Select(static history => history.Id)))}");
         }
 
-        var lacks = wanted.ConvertAll(history => ListHistory(history, isOldest: history == line[0], isNewest: history == line[^1])).OfType<string>().ToList();
+        var lacks = wanted.ConvertAll(history => ListHistory(history, isOldest: history == lines[0][0], newest.Contains(history))).OfType<string>().ToList();
+        lacks.AddRange(MissingShard.In(roster).Where(static shard => shard.HasSlots).Select(static shard => $"the list is not whole: {shard.Text}"));
         if (unencrypted > 0 && store.KeyId is not null)
         {
             Note("WARNING: some segments are not encrypted, so --backup-key-file cannot show that they are authentic");
         }
 
-        if (wanted is [var only] && !_hasListed && new ArchiveWindow(only, _query).Miss() is { } miss)
+        var misses = wanted.Select(history => new ArchiveWindow(history, _query).Miss()).OfType<string>().ToList();
+        if (!_hasListed && misses.Count > 0 && misses.Count == wanted.Count && wanted.Count <= lines.Count)
         {
-            return miss;
+            return string.Join("; ", misses);
         }
 
         return lacks.Count == 0 ? null : string.Join("; ", lacks);

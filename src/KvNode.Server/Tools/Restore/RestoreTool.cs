@@ -45,11 +45,17 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
             using var state = new RestoredState(options, target, plan.Backup, output);
             Replay(state, plan, stops);
             Replayed?.Invoke(state.Store);
+            RequireChosenShard(plan, state.Standing);
             WarnOfLaterSlots(plan, state.Store);
             var living = LivingOriginal(plan, state.Standing);
             var report = state.BeginCluster(plan, Time.GetUtcNow().ToUnixTimeMilliseconds(), forgotten: [], yielded: SlotSet.Empty, living);
             target.Finish();
             output.Write(report);
+        }
+        catch (HistoryChoiceException)
+        {
+            target.Discard();
+            throw;
         }
         catch
         {
@@ -102,6 +108,21 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         {
             output.WriteLine($"WARNING: this state is right only if the cluster has run entry {options.SkippedEntry}. "
                 + "If its nodes were started with --skip-entry, restore again with --skipped-by-nodes");
+        }
+    }
+
+    /// <summary>The choice of a history skips those of drained shards. At a moment before the drain, they have a part of the keys.</summary>
+    private void RequireChosenShard(RestorePlan plan, ShardStanding? shard)
+    {
+        if (shard is null || options.History is not null || plan.History is not { } history)
+        {
+            return;
+        }
+
+        var all = Histories.LoadAll(history.Store);
+        if (new ShardRoster(all).ListLines().Count > 1)
+        {
+            throw Histories.Several(history.Store, all);
         }
     }
 

@@ -89,7 +89,8 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
         List<string> problems = [];
         if (!histories.Candidates.Any(history => TryReplay(history, shard: null, histories, problems)))
         {
-            throw new MomentNotFoundException($"{options.From} has no shard at {Moment.Text(histories.TimeMs)}: {string.Join("; ", problems)}");
+            throw new MomentNotFoundException(
+                $"{options.From} has no shard at {Moment.Text(histories.TimeMs)}: {string.Join("; ", problems)}. Restore a standalone cluster without --all-shards");
         }
 
         for (var i = 0; i < _shards.Count; i++)
