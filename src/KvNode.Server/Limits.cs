@@ -241,6 +241,9 @@ internal static class Limits
     /// <summary>With less room than this, the draft of an export is deleted at once, and not in paced steps.</summary>
     public const int ExportUrgentSpareBytes = 64 << 20;
 
+    /// <summary>The node appends so much to Redis's increment before it looks at the disk's room again.</summary>
+    public const int IncrementUncheckedBytes = 256 << 10;
+
     /// <summary>The addresses of the members end within so many bytes of an export.</summary>
     public const int ExportHeadBytesMax = 64 << 10;
 

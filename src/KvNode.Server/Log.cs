@@ -386,6 +386,9 @@ internal static partial class Log
         "The node keeps all writes, but Redis's files lack the later ones. Before you start Redis on them, start the node and send SAVE: {Reason}")]
     public static partial void StoppedWithoutExport(ILogger logger, string reason);
 
+    [LoggerMessage(5925, LogLevel.Warning, "The append-only files get no further writes until the next export: {Reason}")]
+    public static partial void IncrementStopped(ILogger logger, string reason);
+
     [LoggerMessage(2703, LogLevel.Information, "Backups are in '{Folder}', and '{Link}' is a link to that folder")]
     public static partial void BackupsLinked(ILogger logger, string folder, string link);
 

@@ -98,6 +98,9 @@ internal static class TransferLimits
     /// <summary>A replica that is behind by more is disconnected, unless the backlog is greater: Redis's hard limit.</summary>
     public static long ReplicaLagBytesMax => (256L * MiB) >> ProtocolLimits.Halvings;
 
+    /// <summary>The backlog of a single node whose stream only its append-only files read. After a power loss they go on from it.</summary>
+    public const long TappedBacklogBytes = 4L * MiB;
+
     /// <summary>If an entry changes more, the replicas get a new copy.</summary>
     public const int ReplicaEntryBytesMax = 768 * MiB;
 

@@ -81,17 +81,14 @@ public sealed class RedisVolumeTests : IDisposable
     }
 
     [Fact]
-    public void ARefusalNamesTheFilesThatKeepANewerDumpFromLoading()
+    public void ARefusalNamesTheCommandAfterWhichANewerDumpLoads()
     {
         _ = Save([], "RPUSH queue a");
         AssertQueue("a");
         _ = Save([], "RPUSH queue b");
-        using var away = new TempDirectory("away");
-        foreach (var name in Refusal(64).Split("the data directory has: ")[1].Split('\n')[0].Split(", "))
-        {
-            Directory.Move(_volume.Sub(name), away.Sub(name));
-        }
-
+        File.WriteAllText(_volume.Sub("users.acl"), "");
+        _ = Tool.RunOk("sh", ["-c", Refusal(64).Split("move the node's files aside: ")[1].Split('\n')[0]]);
+        Assert.True(File.Exists(_volume.Sub("users.acl")));
         AssertQueue("a b");
     }
 

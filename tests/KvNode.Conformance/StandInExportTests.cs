@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using KvNode.Testing;
 using static KvNode.Conformance.RedisServers;
@@ -10,6 +11,8 @@ public sealed class StandInExportTests : IDisposable
     private const string Library = "#!lua name=l\nredis.register_function('seven', function() return 7 end)";
     private const string Later = "9999999999999";
 
+    private static readonly string[] AppendOnly = ["--appendonly", "yes"];
+
     private readonly RedisServers _servers = new();
     private readonly RedisLine _line = new(isRedis: false);
     private readonly TempDirectory _elsewhere = new("elsewhere");
@@ -17,6 +20,8 @@ public sealed class StandInExportTests : IDisposable
     private string Volume => _line.Directory.Path;
 
     private string Dump => _line.Directory.Sub("dump.rdb");
+
+    private string Increment => Directory.GetFiles(_line.Directory.Sub("appendonlydir"), "*.incr.aof").Single();
 
     public void Dispose()
     {
@@ -124,6 +129,110 @@ public sealed class StandInExportTests : IDisposable
 
         Assert.Equal(":4", Do(StartRedis(oracle, Directory.GetDirectories(Volume, "redis-before-*").Max(StringComparer.Ordinal)!, flags), "LLEN queue"));
         Assert.Equal(":3", Do(StartRedis(oracle, Volume, flags), "LLEN queue"));
+    }
+
+    [Theory]
+    [InlineData(Oracle.Redis7)]
+    [InlineData(Oracle.Redis8)]
+    [InlineData(Oracle.Valkey9)]
+    public void AfterAKillTheAppendOnlyFilesHaveEachWrite(Oracle oracle)
+    {
+        _ = Stop(StartRedis(oracle, Volume, AppendOnly), "SET gone 1", "RPUSH queue a");
+        using (var node = Start(AppendOnly))
+        {
+            Run("DEL gone", "RPUSH queue b", $"SET t 1 PXAT {Later}", "SET short 5 PX 1", "SET moved 1", "MOVE moved 3", "XADD s 1-1 f v", "XGROUP CREATE s g 0");
+            Until(() => _line.Ask("EXISTS", "short") == ":0");
+            Run("INCR short", "XREADGROUP GROUP g ann STREAMS s >", "EVAL redis.call('PUBLISH','news','x')redis.call('INCR','n') 0", $"SET long {new string('x', 200_000)}");
+            Assert.Equal("\"l\"", _line.Ask("FUNCTION", "LOAD", Library));
+            node.Kill9();
+        }
+
+        // A node loads a copy of these files too.
+        using (var staging = new RedisLine(isRedis: false))
+        {
+            _ = Tool.RunOk("cp", ["-r", _line.Directory.Sub("appendonlydir"), staging.Directory.Path]);
+            using var copy = staging.Start(AppendOnly);
+            Assert.Equal(("[\"a\", \"b\"]", "\"1\""), (staging.Ask("LRANGE", "queue", "0", "-1"), staging.Ask("GET", "n")));
+        }
+
+        var back = StartRedis(oracle, Volume, AppendOnly);
+        Assert.Equal(("[\"a\", \"b\"]", ":0", ":7"), (Do(back, "LRANGE queue 0 -1"), Do(back, "EXISTS gone"), Do(back, "FCALL seven 0")));
+        Assert.Equal(($":{Later}", "\"1\"", ":200000"), (Do(back, "PEXPIRETIME t"), Do(back, "GET short"), Do(back, "STRLEN long")));
+        Assert.Contains("ann", Do(back, "XPENDING s g"), StringComparison.Ordinal);
+        Assert.Equal(":1", Stop(back, "SELECT 3", "EXISTS moved"));
+
+        // Redis has only read, so the node goes on. The end of its file is cut, as by a power loss.
+        Cut(Increment, bytes: 7);
+        using (var node = Start(AppendOnly))
+        {
+            Run("RPUSH queue c");
+            node.Kill9();
+        }
+
+        back = StartRedis(oracle, Volume, AppendOnly);
+        Assert.Equal((":7", ":4"), (Do(back, "FCALL seven 0"), Stop(back, "RPUSH queue d")));
+        Assert.Contains("has changed since", Refusal(AppendOnly), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void FilesThatHaveGrownGetANewBaseAndMissNoWrite(bool isSingleFile)
+    {
+        if (isSingleFile)
+        {
+            File.WriteAllText(_line.Directory.Sub("appendonly.aof"), "*2\r\n$3\r\nDEL\r\n$1\r\nn\r\n");
+        }
+
+        var count = 0;
+        using (var node = Start([.. AppendOnly, "--auto-aof-rewrite-min-size", "2kb"]))
+        using (var client = new RespClient(_line.Port, Patience))
+        {
+            Until(() =>
+            {
+                Assert.All(Enumerable.Range(0, 50), _ => Assert.Equal($":{++count}", client.Text("INCR", "n")));
+                return node.ErrorText.Split("Exported the keys").Length > 3;
+            });
+            node.Kill9();
+        }
+
+        Assert.Equal($"\"{count}\"", Do(StartRedis(Oracle.Redis7, Volume, AppendOnly), "GET n"));
+    }
+
+    [Theory]
+    [InlineData(Oracle.Redis7)]
+    [InlineData(Oracle.Redis8)]
+    [InlineData(Oracle.Valkey9)]
+    public void RedisRefusesFilesThatCouldNotFollowAndBothRemediesWork(Oracle oracle)
+    {
+        (string[] Flags, string Write)[] runs = [(AppendOnly, "SET k old"), ([], $"XADD events 7-1 f {new string('x', 16_378)}")];
+        foreach (var (flags, write) in runs)
+        {
+            using var node = Start([.. flags, "--save="]);
+            Run(write);
+            Assert.Equal(0, Terminate(node));
+        }
+
+        // The stream no longer has the last write, and that write lets each export fail.
+        File.Delete(_line.Directory.Sub("replicas.tail"));
+        using (var node = Start(AppendOnly))
+        {
+            Run("SET k new");
+            node.Kill9();
+        }
+
+        _ = Tool.RunOk("cp", ["-r", _line.Directory.Sub("appendonlydir"), _elsewhere.Path]);
+        var refused = Tool.Run(RedisProcess.ProgramOf(oracle), ["--port", "0", "--unixsocket", _elsewhere.Sub("socket"), "--dir", _elsewhere.Path, .. AppendOnly]);
+        var advice = refused.Text.Split("KvNode has later writes: start and stop it once. To lose them instead, cut the last ");
+        Cut(Directory.GetFiles(_elsewhere.Sub("appendonlydir"), "*.incr.aof").Single(), int.Parse(advice[1].Split(' ')[0], CultureInfo.InvariantCulture));
+        Assert.Equal("\"old\"", Do(StartRedis(oracle, _elsewhere.Path, AppendOnly), "GET k"));
+        using (var node = Start(AppendOnly))
+        {
+            Run("XDEL events 7-1");
+            Assert.Equal(0, Terminate(node));
+        }
+
+        Assert.Equal("\"new\"", Do(StartRedis(oracle, Volume, AppendOnly), "GET k"));
     }
 
     [Theory]
@@ -315,6 +424,12 @@ public sealed class StandInExportTests : IDisposable
         File.Delete(Refusal("--appendonly", "yes").Split("from the export, delete '")[1].Split('\'')[0]);
         using var loaded = Start("--appendonly", "yes");
         Assert.Equal("\"v\"", _line.Ask("GET", "k"));
+    }
+
+    private static void Cut(string path, int bytes)
+    {
+        using var file = File.OpenWrite(path);
+        file.SetLength(file.Length - bytes);
     }
 
     private static int Terminate(ChildProcess node)

@@ -18,10 +18,10 @@ public sealed class ExportCrashTests : IDisposable
     public void AfterEachStepRedisLoadsOneStateAndANodeStarts(bool isRolledBack) => Seeds.Run(nameof(ExportCrashTests), random =>
     {
         var program = isRolledBack ? RecordedRelease.ProgramOf(RecordedRelease.Seventh) : Repository.UnconfinedNodeBinary;
-        var journal = ExportTwice(out var begin);
+        var journal = Export(out var begin);
         var image = new CrashImage(journal);
         var cuts = Enumerable.Range(begin + 1, journal.Records.Count - begin).Where(cut => IsStep(journal.Records[cut - 1])).ToArray();
-        Assert.InRange(cuts.Length, 15, 40);
+        Assert.InRange(cuts.Length, 15, 50);
         foreach (var cut in cuts)
         {
             // The first mode is a kill, and the second one a power failure.
@@ -34,10 +34,11 @@ public sealed class ExportCrashTests : IDisposable
             {
                 using var node = NodeProcess.Start(OptionsOf(program, volume));
                 using var client = node.Connect();
-                Assert.Matches("^\"(first|second)\"$", client.Text("GET", "k"));
+                Assert.Matches("^\"(old|first|second)\"$", client.Text("GET", "k"));
                 if (!isRolledBack)
                 {
                     Assert.Equal("+OK", client.Text("SAVE"));
+                    Rewrite(client);
                     Assert.Equal("\"old\"", ValueInRedis(Directory.GetDirectories(volume, "redis-before-*").Min(StringComparer.Ordinal)!, "yes"));
                     Assert.Equal(3, Directory.GetFiles(Path.Combine(volume, "appendonlydir")).Length);
                 }
@@ -59,6 +60,12 @@ public sealed class ExportCrashTests : IDisposable
         _ => false,
     };
 
+    private static void Rewrite(RespClient client)
+    {
+        Assert.Equal("+Background append only file rewriting started", client.Text("BGREWRITEAOF"));
+        Assert.True(SpinWait.SpinUntil(() => client.Call("INFO", "persistence").Text.Contains("aof_rewrite_in_progress:0", StringComparison.Ordinal), TimeSpan.FromMinutes(1)));
+    }
+
     private static string ValueInRedis(string volume, string appendOnly)
     {
         using var redis = RedisProcess.Start(Oracle.Redis7, "--dir", volume, "--appendonly", appendOnly);
@@ -75,7 +82,7 @@ public sealed class ExportCrashTests : IDisposable
     }
 
     /// <param name="begin">The number of records before the first export.</param>
-    private PowerLossJournal ExportTwice(out int begin)
+    private PowerLossJournal Export(out int begin)
     {
         var (volume, path) = (Directory.CreateDirectory(_directory.Sub("volume")).FullName, _directory.Sub("journal"));
         using (var redis = RedisProcess.Start(Oracle.Redis7, "--dir", volume, "--appendonly", "yes", "--appendfsync", "always"))
@@ -90,6 +97,7 @@ public sealed class ExportCrashTests : IDisposable
         using (var client = node.Connect())
         {
             Assert.All(["first", "second"], value => Assert.Equal(("+OK", "+OK"), (client.Text("SET", "k", value), client.Text("SAVE"))));
+            Rewrite(client);
             node.FreezeAndKill9();
         }
 

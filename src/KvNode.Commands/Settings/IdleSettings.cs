@@ -8,7 +8,7 @@ internal static class IdleSettings
 {
     public static IReadOnlyList<ClusterSetting> Rows { get; } =
     [
-        // Every acknowledged write is in the log, whatever these say. The first two decide about the export of a node that stands in for redis-server.
+        // Every acknowledged write is in the log, whatever these say. The first two and the auto-aof ones decide about the export of a node that stands in for redis-server.
         new("save", "", static settings => Value(settings, "save", ""), static (settings, text) =>
             Schedule(text) is { } schedule ? (Change(settings, "save", schedule), "") : (null, "Invalid save parameters")),
         YesOrNo("appendonly", "yes"),

@@ -3,6 +3,9 @@ namespace KvNode.Native;
 /// <summary>Renames. On Windows a virus scanner or an indexer opens each new file for a moment, and a rename fails meanwhile. So it is repeated there.</summary>
 public static class Rename
 {
+    /// <summary>Windows renames nothing over a file that is open.</summary>
+    public static bool ReplacesOpenFiles => !OperatingSystem.IsWindows();
+
     private const int AttemptsMax = 50;
     private const int PauseMilliseconds = 20;
 

@@ -15,14 +15,27 @@ internal sealed class ReplayListener(NodeOptions options, TlsMaterial? tls, Raft
 
     /// <summary>Completes as the replay does. The port stays open until this object is disposed.</summary>
     /// <param name="storedIndex">The replay begins behind this entry.</param>
-    public async Task AnswerDuringAsync(Task replay, ulong storedIndex)
+    public Task AnswerDuringAsync(Task replay, ulong storedIndex) => AnswerAsync(replay, () => ProgressSince(storedIndex), opened: () => Log.Replaying(log));
+
+    /// <summary>The same for a later step of the start, whose progress is not known.</summary>
+    public Task AnswerMeanwhileAsync(Task step) => AnswerAsync(step, static () => new LoadProgress(Bytes: 0, BytesInAll: 0), opened: null);
+
+    public async ValueTask DisposeAsync()
+    {
+        if (Interlocked.Exchange(ref _listener, null) is { } listener)
+        {
+            await listener.DisposeAsync();
+        }
+    }
+
+    private async Task AnswerAsync(Task step, Func<LoadProgress> progress, Action? opened)
     {
         try
         {
-            if (await Task.WhenAny(replay, Task.Delay(Limits.SilentReplayMilliseconds)) != replay)
+            if (_listener is null && await Task.WhenAny(step, Task.Delay(Limits.SilentReplayMilliseconds)) != step)
             {
-                _listener = await LoadingListener.StartAsync(options, tls, () => ProgressSince(storedIndex), log);
-                Log.Replaying(log);
+                _listener = await LoadingListener.StartAsync(options, tls, progress, log);
+                opened?.Invoke();
             }
         }
         catch (Exception e) when (e is IOException or SocketException or ListenException)
@@ -31,15 +44,7 @@ internal sealed class ReplayListener(NodeOptions options, TlsMaterial? tls, Raft
         }
         finally
         {
-            await replay;
-        }
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        if (Interlocked.Exchange(ref _listener, null) is { } listener)
-        {
-            await listener.DisposeAsync();
+            await step;
         }
     }
 

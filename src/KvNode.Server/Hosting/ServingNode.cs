@@ -78,6 +78,11 @@ internal sealed class ServingNode : Node
         _alarm = new ExpiryAlarm(Parts.Store, Parts.Engine, services.Proposer, Parts.Executor.Channels);
         _ = Control.ClusterPause!.Learn();
         await _admission.BeginAsync(services.Proposer, Control);
+        if (_export is not null)
+        {
+            await loading.AnswerMeanwhileAsync(Task.WhenAny(_export.BeginAsync(Parts.Volume.HasLoaded), _stopping).Unwrap());
+        }
+
         await ListenAsync(loading, services with { Fronts = BeginFronts(services) });
         _admission.OnListening();
         _periodic.Start();

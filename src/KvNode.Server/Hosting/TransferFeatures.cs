@@ -70,6 +70,16 @@ internal static class TransferFeatures
     public static HashSet<string> WriteRdb(Storage.KeyspaceView view, RdbFormat format, byte[] fields, Action<ReadOnlySpan<byte>> send) =>
         FullSyncWriter.Export(view, format, fields, send.Invoke);
 
+    /// <returns>False: there is no stream for replicas, and the log has not taken the entry that begins it.</returns>
+    public static async Task<bool> BeginStreamAsync(IFeatureHost host) =>
+        host.State.Sink is not null || await host.State.Feature<ReplicasFeature>().Feeds.FindStreamAsync() is not null;
+
+    /// <summary>The place in the stream for replicas that belongs to the state of a view.</summary>
+    public static StreamPlace StreamPlaceIn(Storage.KeyspaceView view) => ReplicationPosition.In(view).Place;
+
+    /// <inheritdoc cref="StreamTaps.Open"/>
+    public static IStreamTap? TapStream(IFeatureHost host, StreamPlace place) => host.State.Replicas.Taps.Open(host.State.Replicas.Backlog, place);
+
     public static int PrintShards(ServerReply overview) => ShardsTool.Print(overview, Console.Out);
 
     public static int CheckShards(ShardsOrder order) => CheckAction.Run(order, Console.Out);
@@ -118,6 +128,12 @@ internal sealed class TransferFeatures : IFeature
     public static void LoadFiles(FileLoadOrder order, Storage.Store store) => throw new IOException(Missing);
 
     public static HashSet<string> WriteRdb(Storage.KeyspaceView view, RdbFormat format, byte[] fields, Action<ReadOnlySpan<byte>> send) => throw new IOException(Missing);
+
+    public static Task<bool> BeginStreamAsync(IFeatureHost host) => Task.FromResult(host.State.Sink is not null);
+
+    public static StreamPlace StreamPlaceIn(Storage.KeyspaceView view) => throw new IOException(Missing);
+
+    public static IStreamTap? TapStream(IFeatureHost host, StreamPlace place) => throw new IOException(Missing);
 
     public static int PrintShards(ServerReply overview) => throw new IOException(Missing);
 

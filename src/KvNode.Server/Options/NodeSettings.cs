@@ -11,7 +11,11 @@ internal static class NodeSettings
         [.. OfFlags(options), .. OfExport(options), .. options.ReplicaGuards.Shown, .. options.HoldingSettings.OrderBy(static setting => setting.Key, StringComparer.Ordinal)];
 
     private static KeyValuePair<string, string>[] OfExport(NodeOptions options) => options.Export is { } export
-        ? [Setting(SavePoints.Name, export.SavePoints.Text), Setting("appendfilename", options.RedisFiles.AppendName), Setting("appenddirname", options.RedisFiles.AppendDirectory)]
+        ?
+        [
+            Setting(SavePoints.Name, export.SavePoints.Text), .. export.Rewrites.Lines,
+            Setting("appendfilename", options.RedisFiles.AppendName), Setting("appenddirname", options.RedisFiles.AppendDirectory),
+        ]
         : [];
 
     private static KeyValuePair<string, string>[] OfFlags(NodeOptions options) =>

@@ -57,7 +57,7 @@ internal static class PassMessages
             return true;
         }
 
-        var hasReplicas = services.Executor.State.Sink is not null;
+        var hasReplicas = services.Executor.State.Sink is { IsOnlyTapped: false };
         return !services.Engine.IsAlone || hasReplicas || SlotTable.Of(services.Store) is not null || services.Proposer.ExpectsRefusal;
     }
 }

@@ -128,6 +128,15 @@ internal sealed class ReplicaBacklog(uint history, long first)
         }
     }
 
+    /// <returns>The bytes that the cursor can read now; -1 when they are gone.</returns>
+    public long CountBehind(ReplicaCursor cursor)
+    {
+        lock (_lock)
+        {
+            return _isClosed || cursor.Offset < _first ? -1 : Math.Max(0, _end - cursor.Offset);
+        }
+    }
+
     /// <returns>The bytes read; -1 when the next ones are gone.</returns>
     public int Read(ReplicaCursor cursor, Span<byte> target)
     {

@@ -18,6 +18,9 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
 
     public ServerStats Stats => host.Stats;
 
+    /// <summary>A replica has connected since the node started.</summary>
+    public bool HaveServed { get; private set; }
+
     /// <summary>Limits the full syncs that run at one time.</summary>
     public SemaphoreSlim Copies { get; } = new(TransferLimits.ReplicaCopiesMax);
 
@@ -26,6 +29,7 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
     {
         var replica = connection.Info.Replica ??= new ReplicaInfo(connection.Info.RemoteAddress);
         replica.IsReplica = true;
+        (HaveServed, stream.IsOnlyTapped) = (true, false);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(connection.Info.Ended);
         using var timeout = new Timer(NodeWork.Guard(_ => CutOffIfSilent(connection, replica)), state: null, PollPeriod, PollPeriod);
         var feed = new ReplicaFeed(this, connection, replica, end.Token);

@@ -8,7 +8,7 @@ namespace KvNode.Transfer.Replicas;
 /// that have expired.</summary>
 internal sealed class ReplicaHeartbeat(IFeatureHost host, ReplicaStream stream)
 {
-    private long _askedAtMs;
+    private long _askedAtMs = -TransferLimits.ReplicaLingerMilliseconds;
     private long _grewAtMs;
     private long _end;
     private Task _deleting = Task.CompletedTask;
@@ -35,9 +35,9 @@ internal sealed class ReplicaHeartbeat(IFeatureHost host, ReplicaStream stream)
             (_end, _grewAtMs) = (backlog.End, now);
         }
 
-        if (host.Replicas.All.Count > 0
-            && ((now - _grewAtMs >= TransferLimits.ReplicaSilenceMilliseconds && now - _askedAtMs >= TransferLimits.ReplicaSilenceMilliseconds / 2)
-                || now - _askedAtMs >= TransferLimits.ReplicaLingerMilliseconds / 4))
+        var hasReplicas = host.Replicas.All.Count > 0;
+        var isSilent = now - _grewAtMs >= TransferLimits.ReplicaSilenceMilliseconds && now - _askedAtMs >= TransferLimits.ReplicaSilenceMilliseconds / 2;
+        if ((hasReplicas && isSilent) || ((hasReplicas || !stream.Taps.IsEmpty) && now - _askedAtMs >= TransferLimits.ReplicaLingerMilliseconds / 4))
         {
             _ = BeginAsync();
         }

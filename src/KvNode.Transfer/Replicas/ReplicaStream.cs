@@ -46,6 +46,10 @@ internal sealed class ReplicaStream : IChangeSink
     /// <summary>Keys that have expired here, and that replicas still have.</summary>
     public ExpiredForReplicas Expired { get; } = new();
 
+    public StreamTaps Taps { get; } = new();
+
+    public bool IsOnlyTapped { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Bytes of the stream that the node keeps. Any thread.</summary>
     public long BacklogBytesMax { get; set; } = CommandLimits.ReplicaBacklogBytes;
 
@@ -161,7 +165,11 @@ internal sealed class ReplicaStream : IChangeSink
         }
     }
 
-    public void Release() => _backlog?.Release(BacklogBytesMax);
+    public void Release()
+    {
+        _backlog?.Release(IsOnlyTapped ? Math.Min(BacklogBytesMax, TransferLimits.TappedBacklogBytes) : BacklogBytesMax);
+        Taps.Notify();
+    }
 
     private void NoteSlots(SlotTable? table)
     {
@@ -169,6 +177,12 @@ internal sealed class ReplicaStream : IChangeSink
         {
             Write(note.Encode());
             _isChanged = true;
+        }
+
+        // A tap has begun with the keys of the slots that were served then.
+        if (!Equals(table?.SlotsIn(SlotState.Served), _table?.SlotsIn(SlotState.Served)))
+        {
+            Taps.End();
         }
 
         _table = table;
@@ -223,5 +237,6 @@ internal sealed class ReplicaStream : IChangeSink
         _backlog = _position.IsOn ? new ReplicaBacklog(_position.History, _position.Offset) : null;
         _state.Sink = _position.IsOn ? this : null;
         before?.Close();
+        Taps.Notify();
     }
 }

@@ -47,6 +47,7 @@ internal sealed class ReplicasFeature : IFeature
     public void Poll(IFeatureHost host)
     {
         TakeSettings(host);
+        Stream.IsOnlyTapped = !Stream.Taps.IsEmpty && !Feeds.HaveServed && !host.OtherMembers.Any();
         _heartbeat.Poll();
     }
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Settings;
+using KvNode.Commands.Table.Features;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -20,6 +21,8 @@ internal readonly record struct ReplicationPosition(uint History, bool IsOn, lon
     public const long FirstOffset = 1L << 40;
 
     private const int Bytes = 29;
+
+    public StreamPlace Place => new(History, Offset);
 
     private static ReadOnlySpan<byte> Key => "r"u8;
 

@@ -27,6 +27,18 @@ internal sealed class AppendOnlyFiles(string directory, RedisFiles names)
         return Directory.Exists(Folder) ? Array.FindAll(Directory.GetFiles(Folder), IsOfThisServer) : [];
     }
 
+    /// <summary>The file to which Redis would append, if the files have the names of an export.</summary>
+    public string? FindIncrement()
+    {
+        if (!File.Exists(Manifest))
+        {
+            return IsSingle ? Single : null;
+        }
+
+        var manifest = File.ReadAllText(Manifest);
+        return Array.Find(List(), path => path == IncrementOf(NumberOf(path)) && manifest == ManifestOf(NumberOf(path)));
+    }
+
     /// <returns>0: the name has no sequence number.</returns>
     public long NumberOf(string path)
     {
@@ -40,7 +52,7 @@ internal sealed class AppendOnlyFiles(string directory, RedisFiles names)
 
     public string IncrementOf(long number) => Path.Combine(Folder, string.Create(CultureInfo.InvariantCulture, $"{names.AppendName}.{number}.incr.aof"));
 
-    /// <summary>The manifest lists an empty increment. Redis would otherwise choose a name for one, and append to an old file that a crash may have left there.</summary>
+    /// <summary>The manifest lists an increment, even an empty one. Redis would otherwise choose a name, and append to an old file that a crash may have left.</summary>
     public string ManifestOf(long number)
     {
         return string.Create(CultureInfo.InvariantCulture, $"file {Quote(BaseOf(number))} seq {number} type b\nfile {Quote(IncrementOf(number))} seq {number} type i\n");

@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
+using KvNode.Commands.Table.Features;
 using KvNode.Native;
 using KvNode.Protocol.Rdb;
 using KvNode.Raft.Snapshots;
@@ -20,8 +21,9 @@ internal enum ExportTargets
 /// <remarks>
 /// <para>First all new files are written under temporary names, so a full disk changes nothing. Files that this cluster has not exported get a second name
 /// in a new folder. Then the notes allow both versions of each file, the files are renamed, and the notes drop the old versions.</para>
-/// <para>The first export gives the append-only files a new sequence number, and takes effect with the rename of their manifest. Later ones only replace the base.</para>
-/// <para>One thread at a time, and one that may block.</para>
+/// <para>An export gives the append-only files a new sequence number, and takes effect with the rename of their manifest. Until then, both the earlier
+/// <see cref="IncrementFile"/> and the new one get the writes.</para>
+/// <para>One thread at a time, and one that may block, if nothing else is said.</para>
 /// </remarks>
 internal sealed class ExportFiles
 {
@@ -32,6 +34,7 @@ internal sealed class ExportFiles
     private readonly LoadedFiles _loaded;
     private readonly AppendOnlyFiles _appended;
     private readonly Dictionary<string, (long Bytes, DateTime Time)> _atStart = new(StringComparer.Ordinal);
+    private volatile IncrementFile? _increment;
 
     public ExportFiles(string directory, RedisFiles names, Func<string, DiskRoom> roomIn, ILogger log)
     {
@@ -52,6 +55,12 @@ internal sealed class ExportFiles
     /// <inheritdoc cref="ExportNote"/>
     public ExportNote Note { get; private set; } = new();
 
+    /// <summary>Null: this run has none. Any thread.</summary>
+    public IncrementFile? Increment => _increment;
+
+    /// <summary>The size of the base that the <see cref="Increment"/> follows.</summary>
+    public long BaseBytes { get; private set; }
+
     private string Dump => Path.Combine(_directory, _names.DumpName);
 
     /// <summary>Looks at the files that the node finds at its start, and deletes the remains of an interrupted export.</summary>
@@ -69,6 +78,27 @@ internal sealed class ExportFiles
         DeleteDrafts();
     }
 
+    /// <summary>Goes on with the increment of the last run.</summary>
+    /// <param name="tapAt">Null: the stream lacks that place.</param>
+    public void Resume(ulong cluster, Func<StreamPlace, IStreamTap?> tapAt)
+    {
+        var path = _appended.FindIncrement();
+        if (path is not null && _loaded.FindPieces(Note.Files, path) is { } start)
+        {
+            BaseBytes = start + StampOf(_appended.BaseOf(_appended.NumberOf(path))).Bytes;
+            _increment = IncrementFile.Resume(path, start, Note.Cluster == cluster ? tapAt : static _ => null, _roomIn(Path.GetDirectoryName(path)!), _log);
+            _atStart[path] = StampOf(path);
+        }
+    }
+
+    /// <summary>The node appends no further writes.</summary>
+    public void CloseIncrement()
+    {
+        _increment?.Sync();
+        _increment?.Dispose();
+        _increment = null;
+    }
+
     public void NoteSaveLines(string text)
     {
         Note = Note with { SaveLines = text };
@@ -82,39 +112,47 @@ internal sealed class ExportFiles
         }
     }
 
-    /// <param name="write">Gives the bytes of the RDB file to its argument.</param>
+    /// <param name="follows">The append-only files get the later writes too.</param>
+    /// <param name="write">Gives the bytes of the RDB file to its first argument, and lets the second one follow from that state on.</param>
     /// <returns>The paths that Redis would load.</returns>
     /// <exception cref="IOException">Each file has its earlier content, or the new one.</exception>
-    public string[] Replace(ExportTargets targets, ulong cluster, Action<Action<ReadOnlySpan<byte>>> write)
+    public string[] Replace(ExportTargets targets, bool follows, ulong cluster, Action<Action<ReadOnlySpan<byte>>, IncrementFile?> write)
     {
         RequireUsableNames(targets);
         DeleteDrafts();
+        IncrementFile? increment = null;
         try
         {
-            var draft = DraftIn(_directory, "rdb");
-            var hash = WriteDraft(draft, write);
             var appended = targets.HasFlag(ExportTargets.AppendOnly) ? _appended.List() : [];
+            var number = appended.Select(_appended.NumberOf).DefaultIfEmpty().Max() + 1;
+            increment = follows ? CreateIncrement(number) : null;
+            var draft = DraftIn(_directory, "rdb");
+            var hash = WriteDraft(draft, send => write(send, increment));
             string[] dump = targets.HasFlag(ExportTargets.Dump) && File.Exists(Dump) ? [Dump] : [];
             var own = Note.Cluster == cluster ? Note.Files : [];
             string[] foreign = [.. appended.Concat(dump).Where(path => !_loaded.Describes(own, path))];
             Array.ForEach(foreign, RequireUnchanged);
 
-            // The append-only files are of use only together.
+            // The append-only files are of use only together. Redis's dump goes into the same folder, even if a later export replaces it.
             var hasForeignAppended = appended.Intersect(foreign, StringComparer.Ordinal).Any();
-            List<Staged> staged = targets.HasFlag(ExportTargets.AppendOnly) ? StageAppended(draft, hash, appended, hasForeignAppended, targets) : [];
+            List<Staged> staged = targets.HasFlag(ExportTargets.AppendOnly) ? StageAppended(draft, hash, number, increment, targets) : [];
             if (targets.HasFlag(ExportTargets.Dump))
             {
                 staged.Add(new Staged(draft, Dump, hash));
             }
 
             TakeMode(staged, dump.Concat(appended).FirstOrDefault());
-            Keep(foreign, hasForeignAppended ? [.. appended.Union(foreign, StringComparer.Ordinal)] : foreign);
-            var isNewSet = staged.Exists(file => file.Target == _appended.Manifest);
-            Switch(staged, outdated: isNewSet ? [.. appended.Where(path => path != _appended.Manifest)] : [], Note with { Cluster = cluster, Files = own });
+            Keep(foreign, hasForeignAppended ? [.. appended.Union(File.Exists(Dump) && !_loaded.Describes(own, Dump) ? [Dump] : [], StringComparer.Ordinal)] : foreign);
+            Switch(staged, increment, outdated: [.. appended.Except([_appended.Manifest, _appended.Single], StringComparer.Ordinal)], Note with { Cluster = cluster, Files = own });
             return [.. staged.Where(file => file.Hash == hash).Select(static file => file.Target)];
         }
         finally
         {
+            if (increment != _increment)
+            {
+                increment?.Dispose();
+            }
+
             DeleteDrafts();
         }
     }
@@ -199,19 +237,33 @@ internal sealed class ExportFiles
         return Convert.ToHexStringLower(hash.GetCurrentHash());
     }
 
-    /// <returns>In the order of their renames.</returns>
-    private List<Staged> StageAppended(string draft, string hash, string[] present, bool hasForeign, ExportTargets targets)
+    /// <summary>It takes the writes while the base is written, so that they need not wait in memory.</summary>
+    private IncrementFile CreateIncrement(long number)
+    {
+        var (folder, target) = _appended.IsSingle ? (_directory, _appended.Single) : (CreateFolder(), _appended.IncrementOf(number));
+        return IncrementFile.Create(DraftIn(folder, "incr"), target, _roomIn(folder), _log);
+    }
+
+    private string CreateFolder()
+    {
+        var folder = PrivateFiles.CreateDirectory(_appended.Folder).FullName;
+        Libc.SyncDirectory(_directory);
+        return folder;
+    }
+
+    /// <returns>In the order of their renames. The last one makes Redis load them.</returns>
+    private List<Staged> StageAppended(string draft, string hash, long number, IncrementFile? increment, ExportTargets targets)
     {
         if (_appended.IsSingle)
         {
             // Redis appends to this file, so it must not be the dump under another name.
             var single = DraftIn(_directory, "aof");
             DumpFile.Copy(draft, single, _roomIn(_directory));
+            increment?.MoveBehind(single);
             return [new Staged(single, _appended.Single, hash)];
         }
 
-        var folder = PrivateFiles.CreateDirectory(_appended.Folder).FullName;
-        Libc.SyncDirectory(_directory);
+        var folder = CreateFolder();
         var baseDraft = DraftIn(folder, "base");
         if (targets.HasFlag(ExportTargets.Dump))
         {
@@ -223,18 +275,10 @@ internal sealed class ExportFiles
             LinkOrCopy(draft, baseDraft);
         }
 
-        var number = present.Select(_appended.NumberOf).DefaultIfEmpty().Max();
-        string[] whole = [_appended.BaseOf(number), _appended.IncrementOf(number), _appended.Manifest];
-        if (!hasForeign && present.ToHashSet(StringComparer.Ordinal).SetEquals(whole) && File.ReadAllText(_appended.Manifest) == _appended.ManifestOf(number))
-        {
-            return [new Staged(baseDraft, _appended.BaseOf(number), hash)];
-        }
-
-        number++;
         return
         [
             new Staged(baseDraft, _appended.BaseOf(number), hash),
-            StageText("incr", _appended.IncrementOf(number), ""),
+            increment is null ? StageText("incr", _appended.IncrementOf(number), "") : new Staged(DraftIn(folder, "incr"), increment.Target, Hash: ""),
             StageText("list", _appended.Manifest, _appended.ManifestOf(number)),
         ];
 
@@ -287,16 +331,29 @@ internal sealed class ExportFiles
     }
 
     /// <param name="outdated">The new manifest does not list these.</param>
-    private void Switch(List<Staged> staged, string[] outdated, ExportNote note)
+    private void Switch(List<Staged> staged, IncrementFile? increment, string[] outdated, ExportNote note)
     {
         string[] targets = [.. staged.Select(static file => file.Target)];
-        string[] lines = [.. staged.Select(file => _loaded.Describe(file.Draft, file.Hash, file.Target))];
+        string[] lines = [.. staged.Select(file =>
+            file.Target == increment?.Target ? _loaded.DescribeGrowing(file.Target, increment.Start) : _loaded.Describe(file.Draft, file.Hash, file.Target))];
+        var baseBytes = StampOf(staged[0].Draft).Bytes;
         var noted = _loaded.Read();
         SaveNote(note with { Files = [.. note.Files, .. lines] });
         _loaded.Save(_loaded.AllowBoth(noted, targets, lines));
+        increment?.Sync();
         foreach (var file in staged)
         {
+            if (!Rename.ReplacesOpenFiles && file.Target == _increment?.Target)
+            {
+                CloseIncrement();
+            }
+
             LargeFile.Replace(file.Draft, file.Target);
+            if (file.Target == _appended.Manifest || file.Target == _appended.Single)
+            {
+                _increment?.Dispose();
+                (_increment, BaseBytes) = (increment, baseBytes);
+            }
         }
 
         Array.ForEach(outdated, static path => LargeFile.Delete(path));

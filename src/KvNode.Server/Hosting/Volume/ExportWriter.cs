@@ -21,6 +21,9 @@ internal sealed class ExportWriter(INodeControl node, ExportFiles files, bool is
     /// <inheritdoc cref="ExportStatus"/>
     public string Gaps => _gaps;
 
+    /// <summary>No write follows the next export.</summary>
+    public bool HasEngineStopped { get; set; }
+
     /// <summary>The node has nothing to export, and has never had files. It still loads a dump that somebody puts there, so it must write none unasked.</summary>
     public bool IsBlank
     {
@@ -32,11 +35,12 @@ internal sealed class ExportWriter(INodeControl node, ExportFiles files, bool is
     }
 
     /// <summary>An export may take minutes, and the pool has few threads.</summary>
+    /// <param name="follows">The append-only files must get the later writes.</param>
     /// <exception cref="OperationCanceledException">The files are as before.</exception>
-    public Task<AdminOutcome> WriteAsync(ExportTargets targets, CancellationToken end) =>
-        Task.Factory.StartNew(() => Write(targets, end), end, TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously, TaskScheduler.Default);
+    public Task<AdminOutcome> WriteAsync(ExportTargets targets, bool follows, CancellationToken end) => Task.Factory.StartNew(
+        () => Write(targets, follows, end), end, TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously, TaskScheduler.Default);
 
-    private AdminOutcome Write(ExportTargets targets, CancellationToken end)
+    private AdminOutcome Write(ExportTargets targets, bool follows, CancellationToken end)
     {
         if (targets == ExportTargets.None)
         {
@@ -47,7 +51,7 @@ internal sealed class ExportWriter(INodeControl node, ExportFiles files, bool is
         {
             var clock = Stopwatch.StartNew();
             var gaps = "";
-            var paths = files.Replace(targets, node.ClusterId, send => gaps = WriteState(send, end));
+            var paths = files.Replace(targets, follows, node.ClusterId, (send, increment) => gaps = WriteState(send, increment, end));
             Log.Exported(node.Logger, string.Join("' and '", paths), clock.ElapsedMilliseconds);
             if (gaps.Length > 0 && gaps != _gaps)
             {
@@ -72,10 +76,20 @@ internal sealed class ExportWriter(INodeControl node, ExportFiles files, bool is
     }
 
     /// <returns>The <see cref="Gaps"/>.</returns>
-    private string WriteState(Action<ReadOnlySpan<byte>> send, CancellationToken end)
+    private string WriteState(Action<ReadOnlySpan<byte>> send, IncrementFile? increment, CancellationToken end)
     {
         // While the cluster follows a Redis, this view has the keys whose time has come too, because that Redis may still extend it.
         using var view = node.Store.OpenView(out _);
+        if (increment is not null)
+        {
+            var place = TransferFeatures.StreamPlaceIn(view);
+            increment.Begin(place);
+            if (!HasEngineStopped)
+            {
+                increment.Follow(TransferFeatures.TapStream(node, place) ?? throw new IOException("the increment cannot begin, because the log takes no entry"));
+            }
+        }
+
         var format = files.Note.Format ?? LowestFormatOf(view);
         var mark = MemberMark.Encode([.. node.Members.Select(static member => member.Address)], format);
         var gaps = TransferFeatures.WriteRdb(view, format, mark, bytes =>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.IO.Hashing;
 using System.Text;
 using KvNode.Raft.Identity;
@@ -10,10 +11,12 @@ namespace KvNode.Server.Hosting;
 /// redis-loaded:  for each file: bytes, blank, time of its last write in ticks, blank, XXH128 in hexadecimal, blank, path from here, line feed
 /// </code>
 /// While an export replaces a file, that file has a line for each version, and their paths end with <c>/either</c>. Release 1.5.0 finds no file
-/// of such a path, so it checks neither line, and starts.</remarks>
+/// of such a path, so it checks neither line, and starts. The path of a file to which the node appends has that ending too. Its line has the offset of
+/// its first <see cref="IncrementPieces">piece</see> for the bytes, 0 for the time, and <c>growing</c> for the hash.</remarks>
 internal sealed class LoadedFiles(string directory)
 {
     private const string Either = "/either";
+    private const string Growing = "growing";
 
     public string NotePath { get; } = Path.Combine(directory, DataFiles.RedisLoaded);
 
@@ -32,12 +35,19 @@ internal sealed class LoadedFiles(string directory)
         return $"{file.Length} {file.LastWriteTimeUtc.Ticks} {hash} {Path.GetRelativePath(directory, target)}";
     }
 
+    public string DescribeGrowing(string target, long start) => $"{start} 0 {Growing} {Path.GetRelativePath(directory, target)}{Either}";
+
+    /// <returns>The offset of the first piece in a file to which only the node has appended. Null: no line describes it so.</returns>
+    public long? FindPieces(string[] lines, string path) => WordsOf(lines, path)
+        .Select(static words => words[2] == Growing && long.TryParse(words[0], CultureInfo.InvariantCulture, out var start) ? start : (long?)null)
+        .FirstOrDefault(start => start is not null && IncrementPieces.Scan(path, start.Value) is not null);
+
     /// <summary>One of the lines is that of this file, which exists.</summary>
     public bool Describes(string[] lines, string path)
     {
         var file = new FileInfo(path);
-        var candidates = lines.Where(line => IsOf(line, path)).Select(static line => line.Split(' ', 4)).Where(words => words[0] == $"{file.Length}").ToList();
-        if (candidates.Exists(words => words[1] == $"{file.LastWriteTimeUtc.Ticks}"))
+        var candidates = WordsOf(lines, path).Where(words => words[0] == $"{file.Length}").ToList();
+        if (candidates.Exists(words => words[1] == $"{file.LastWriteTimeUtc.Ticks}") || FindPieces(lines, path) is not null)
         {
             return true;
         }
@@ -87,6 +97,8 @@ internal sealed class LoadedFiles(string directory)
         hash.Append(file);
         return Convert.ToHexStringLower(hash.GetCurrentHash());
     }
+
+    private IEnumerable<string[]> WordsOf(string[] lines, string path) => lines.Where(line => IsOf(line, path)).Select(static line => line.Split(' ', 4));
 
     private bool IsOf(string line, string path) => NameOf(line) == Path.GetRelativePath(directory, path);
 }

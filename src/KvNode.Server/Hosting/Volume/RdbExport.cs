@@ -38,8 +38,13 @@ internal sealed class RdbExport : IRdbExport
     private bool _isSaveOrdered;
     private bool? _savesAtStop;
 
-    // The count of changes that the append-only files have.
-    private long _appendedChanges;
+    private Task _syncing = Task.CompletedTask;
+
+    // A power loss may have left holes in the increment of the last run, or the last new base has failed.
+    private bool _needsBase;
+
+    // Stopwatch's time at which the schedule or a SAVE began to write a base; 0: neither does.
+    private long _baseBegan;
 
     /// <summary>The node has replayed its log.</summary>
     public RdbExport(INodeControl node, ExportOptions redis, ExportFiles files)
@@ -63,7 +68,14 @@ internal sealed class RdbExport : IRdbExport
         }
     }
 
-    public ExportStatus Status => Volatile.Read(ref _status) with { Error = _writer.Error, Gaps = _writer.Gaps };
+    public ExportStatus Status
+    {
+        get
+        {
+            var status = Volatile.Read(ref _status) with { Error = _writer.Error, Gaps = _writer.Gaps };
+            return Volatile.Read(ref _baseBegan) is not 0 and var began ? status with { IsRewriting = true, RewriteBegan = began } : status;
+        }
+    }
 
     public bool HasAppendOnlyFiles => Appended != ExportTargets.None || _files.HadAppendOnlyFiles;
 
@@ -74,6 +86,36 @@ internal sealed class RdbExport : IRdbExport
     /// <summary>Redis would start by the line in its file, so CONFIG SET can only add these files.</summary>
     private ExportTargets Appended =>
         _redis.IsAppendOnly || _node.Stats.Settings.Idle.GetValueOrDefault("appendonly") == "yes" ? ExportTargets.AppendOnly : ExportTargets.None;
+
+    /// <summary>While the increment follows, the append-only files get a new base only when they have grown, as in Redis. A job may be copying them.</summary>
+    private ExportTargets DueAppended =>
+        !_needsBase && _files.Increment is { IsFollowing: true } increment && !_redis.Rewrites.IsDue(_node.Stats.Settings, _files.BaseBytes, increment.AddedBytes)
+            ? ExportTargets.None : Appended;
+
+    /// <summary>Lets the append-only files have each write, from the node's first client on.</summary>
+    /// <param name="hasLoaded">The node has just loaded Redis's files.</param>
+    public async Task BeginAsync(bool hasLoaded)
+    {
+        if (Appended == ExportTargets.None)
+        {
+            return;
+        }
+
+        if (hasLoaded)
+        {
+            Task<AdminOutcome> first;
+            lock (_lock)
+            {
+                first = Enqueue(() => ExportAsync(ExportTargets.AppendOnly, _stop.Token));
+            }
+
+            _ = await first;
+        }
+        else if (_files.HadAppendOnlyFiles)
+        {
+            await ResumeAsync();
+        }
+    }
 
     public Task<AdminOutcome> SaveAsync()
     {
@@ -149,6 +191,11 @@ internal sealed class RdbExport : IRdbExport
     {
         lock (_lock)
         {
+            if (_syncing.IsCompleted && _files.Increment is { } increment)
+            {
+                _syncing = Task.Run(increment.Sync, CancellationToken.None);
+            }
+
             if (!_last.IsCompleted || !_node.AdmitsClients || _schedule.IsResting)
             {
                 return;
@@ -158,6 +205,10 @@ internal sealed class RdbExport : IRdbExport
             if (hasNewLines && _node.Status.LeaderId != 0)
             {
                 _ = Enqueue(ApplySaveLinesAsync);
+            }
+            else if (Appended == ExportTargets.None && _files.Increment is not null)
+            {
+                _last = Task.Run(_files.CloseIncrement, CancellationToken.None);
             }
             else if (FindDue() is not ExportTargets.None and var targets && !_writer.IsBlank)
             {
@@ -186,6 +237,7 @@ internal sealed class RdbExport : IRdbExport
     public async Task<bool> EndStopAsync(string? reason)
     {
         await _last;
+        _writer.HasEngineStopped = true;
 
         // Redis's append-only files have every write, even after SHUTDOWN NOSAVE.
         var saves = _savesAtStop ?? _redis.SavesAt(reason);
@@ -193,9 +245,12 @@ internal sealed class RdbExport : IRdbExport
         var outcome = new AdminOutcome(true, "");
         if (reason is not null && targets != ExportTargets.None && _node.AdmitsClients && (saves == true || !_writer.IsBlank))
         {
-            outcome = await _writer.WriteAsync(targets, CancellationToken.None);
+            outcome = await _writer.WriteAsync(targets, follows: Appended != ExportTargets.None, CancellationToken.None);
         }
 
+        // The earlier base and its increment have every write too.
+        outcome = outcome with { Ok = outcome.Ok || (targets == ExportTargets.AppendOnly && _files.Increment is { IsFollowing: true }) };
+        await Task.Run(_files.CloseIncrement, CancellationToken.None);
         if (!outcome.Ok)
         {
             Log.StoppedWithoutExport(_node.Logger, _writer.Error);
@@ -205,17 +260,27 @@ internal sealed class RdbExport : IRdbExport
         return outcome.Ok;
     }
 
-    /// <summary>Without <c>save</c> lines the append-only files follow Redis's default ones, because a job may copy them without a command.</summary>
-    private ExportTargets FindDue()
+    private async Task ResumeAsync()
     {
-        var entries = _node.Stats.Entries;
-        if (!Points.IsEmpty && Dump != ExportTargets.None)
+        // A single node applies the last entries of its log only as a leader, and the increment has them already.
+        if (_node.Status.Members.Count == 1)
         {
-            return _schedule.IsDue(Points, entries.UnsavedChanges) ? Dump | Appended : ExportTargets.None;
+            _ = await _node.ReadBarrierAsync();
         }
 
-        return _schedule.IsDue(SavePoints.OfRedis, entries.Changes - _appendedChanges) ? Appended : ExportTargets.None;
+        try
+        {
+            await Task.Run(() => _files.Resume(_node.ClusterId, place => TransferFeatures.TapStream(_node, place)), CancellationToken.None);
+            _needsBase = _files.Increment?.WasAppendedTo == true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            Log.ExportFailed(_node.Logger, e.Message);
+        }
     }
+
+    private ExportTargets FindDue() =>
+        (_schedule.IsDue(Points, _node.Stats.Entries.UnsavedChanges) ? Dump : ExportTargets.None) | (_node.Status.LeaderId != 0 ? DueAppended : ExportTargets.None);
 
     /// <summary>The caller holds the lock.</summary>
     /// <param name="ended">Runs under the lock, whatever the outcome.</param>
@@ -262,7 +327,7 @@ internal sealed class RdbExport : IRdbExport
 
     private Task<AdminOutcome> SaveWithBackupAsync() => PersistenceCommands.CountSaveAsync(_node.Stats, async () =>
     {
-        var export = await ExportAsync(Dump | Appended, _stop.Token);
+        var export = await ExportAsync(Dump | DueAppended, _stop.Token);
         var backup = await _node.SnapshotAsync();
         return export.Ok ? backup : export;
     });
@@ -289,20 +354,36 @@ internal sealed class RdbExport : IRdbExport
 
     private async Task<AdminOutcome> ExportAsync(ExportTargets targets, CancellationToken end)
     {
+        var follows = targets.HasFlag(ExportTargets.AppendOnly) && Appended != ExportTargets.None;
+        if (follows && !await TransferFeatures.BeginStreamAsync(_node) && targets.HasFlag(ExportTargets.Dump))
+        {
+            // The dump needs no entry of the log.
+            (targets, follows) = (ExportTargets.Dump, false);
+        }
+
         var began = Stopwatch.GetTimestamp();
-        var changes = _node.Stats.Entries.Changes;
-        var outcome = await _writer.WriteAsync(targets, end);
+        AdminOutcome outcome;
+        try
+        {
+            Volatile.Write(ref _baseBegan, follows ? began : 0);
+            outcome = await _writer.WriteAsync(targets, follows, end);
+        }
+        finally
+        {
+            Volatile.Write(ref _baseBegan, 0);
+        }
+
         lock (_lock)
         {
             _schedule.Rest(Stopwatch.GetElapsedTime(began), hasFailed: !outcome.Ok);
             if (targets.HasFlag(ExportTargets.AppendOnly))
             {
                 _status = _status with { HasRewriteFailed = !outcome.Ok };
+                _needsBase = !outcome.Ok;
             }
 
-            if (outcome.Ok && (targets.HasFlag(Dump) || Points.IsEmpty))
+            if (outcome.Ok && targets.HasFlag(ExportTargets.Dump))
             {
-                _appendedChanges = changes;
                 _schedule.NoteSaved();
             }
         }

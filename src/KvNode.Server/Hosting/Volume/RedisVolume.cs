@@ -31,6 +31,9 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     /// <summary>The settings of the state that the files replace; null: no client has set any.</summary>
     public ClusterSettings? KeptSettings { get; init; }
 
+    /// <summary>This start has loaded Redis's files.</summary>
+    public bool HasLoaded { get; private set; }
+
     /// <summary>Deletes the remains of a load that has not ended.</summary>
     public void DropUnfinished()
     {
@@ -262,16 +265,16 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         {
             throw new TextFileException($"'{changed}' has changed since this node loaded it or wrote it, so Redis may have newer keys. "
                 + $"To go on with the node's own data, and without those keys, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
-                + $"To load Redis's files again, and lose the node's writes that they lack, {DescribeClearing(noted)}");
+                + $"To load Redis's files again, without the node's writes that they lack, move the node's files aside: {CommandThatClears()}");
         }
     }
 
     /// <summary>A new cluster from such a file would lack the later writes, and would serve beside the members that still have them.</summary>
     private void RefuseOwnExport(string path, bool isAppendOnly)
     {
-        // With an increment that is not empty, Redis has gone on after the export.
+        // With an increment that has other bytes than the node's, Redis has gone on after the export.
         var appended = new AppendOnlyFiles(options.DataDirectory, options.RedisFiles);
-        var parts = isAppendOnly ? Array.FindAll(appended.List(), file => file != appended.Manifest && new FileInfo(file).Length > 0) : [path];
+        var parts = isAppendOnly ? Array.FindAll(appended.List(), IsBaseOrOfRedis) : [path];
         if (parts is [var only] && new FileInfo(only).Length > 0 && MemberMark.Read(only) is var members && Array.Exists(members, options.IsOwnAddress))
         {
             throw new TextFileException($"'{path}' is an export of a cluster in which this node was a member, and a second cluster must not begin from it. "
@@ -286,19 +289,18 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
                 + "If other members of its cluster are left, start this node with --join and the address of one. If you have a newer backup, run kvnode restore. "
                 + $"To begin a new cluster from the export, delete '{ExportNote.PathIn(options.DataDirectory)}'");
         }
+
+        bool IsBaseOrOfRedis(string file) => file != appended.Manifest && new FileInfo(file).Length > 0 && IncrementPieces.Scan(file, start: 0) is null;
     }
 
-    private string DescribeClearing(string[] noted)
+    /// <summary>A command for a shell that moves the node's files aside. The directory also has Redis's, and often a redis.conf and an ACL file.</summary>
+    private string CommandThatClears()
     {
-        var others = Directory.GetFileSystemEntries(options.DataDirectory).Where(path => !_loaded.Covers(noted, path))
-            .Select(static path => Path.GetFileName(path)).Except(options.RedisFiles.Names, StringComparer.Ordinal).Order(StringComparer.Ordinal);
-        var steps = $"move the node's files out of '{Path.GetFullPath(options.DataDirectory)}'";
-        if (!NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory))
-        {
-            steps += $" and '{Path.GetFullPath(options.LogDirectory)}'";
-        }
-
-        return $"{steps}. Beside Redis's data, the data directory has: {string.Join(", ", others)}";
+        var aside = AsideFolder.New(options.DataDirectory, options.LogDirectory);
+        var own = DataFiles.All.Where(static file => !file.Name.TrimEnd('/').Contains('/', StringComparison.Ordinal) && !file.Name.EndsWith("*/", StringComparison.Ordinal));
+        var paths = own.SelectMany(file => file.Find(file.IsBesideLog ? options.LogDirectory : options.DataDirectory));
+        return string.Join(" && ", paths.GroupBy(static path => OperatorCommands.WordOf(Path.GetDirectoryName(path)!), StringComparer.Ordinal).Select(folder =>
+            $"(cd {folder.Key} && mkdir {aside.Name} && mv {string.Join(' ', folder.Select(Path.GetFileName).Distinct(StringComparer.Ordinal))} {aside.Name})"));
     }
 
     /// <summary>The settings on which the loaded values depend. The node sets the others when it starts.</summary>
@@ -339,9 +341,10 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
             BeginCluster(store, target.NodeId, order);
             _loaded.Save(lines);
             target.Finish();
+            HasLoaded = true;
             Log.LoadedRedisFiles(log, store.CountKeys(), order.Path, clock.ElapsedMilliseconds, options.Export is null
                 ? "Later writes do not reach Redis's files. They do if the node starts with a redis.conf, or with the word redis-server"
-                : "Later writes reach Redis's files at each save and at a stop. After a crash, start and stop this node before you go back to Redis");
+                : "Later writes reach Redis's files when they would with Redis");
         }
         catch
         {

@@ -4,11 +4,17 @@ namespace KvNode.Server.Options;
 internal sealed record ExportOptions
 {
     /// <summary>With those that name the files.</summary>
-    public static string[] Names => [SavePoints.Name, "appendonly", "dbfilename", "appendfilename", "appenddirname", "shutdown-on-sigterm", "shutdown-on-sigint"];
+    public static string[] Names =>
+    [
+        SavePoints.Name, "appendonly", "dbfilename", "appendfilename", "appenddirname", "shutdown-on-sigterm", "shutdown-on-sigint",
+        RewriteRule.PercentName, RewriteRule.BytesName,
+    ];
 
     public SavePoints SavePoints { get; private init; } = SavePoints.OfRedis;
 
     public bool IsAppendOnly { get; private init; }
+
+    public required RewriteRule Rewrites { get; init; }
 
     /// <summary>The command line begins with <c>valkey-server</c>.</summary>
     public bool IsValkey { get; init; }
@@ -24,6 +30,7 @@ internal sealed record ExportOptions
         {
             SavePoints = SavePoints.Of(lines, warnings),
             IsAppendOnly = Appends(lines),
+            Rewrites = RewriteRule.Of(lines),
             SavesAtTerminate = SavesBy("shutdown-on-sigterm"),
             SavesAtInterrupt = SavesBy("shutdown-on-sigint"),
         };

@@ -132,7 +132,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
                 _transactionAt = _transactionAt >= 0 ? -1 : throw Damage("EXEC has no MULTI before it");
                 ContinuesTransaction = false;
                 return true;
-            case { Name: "PING" }:
+            case { Name: "PING" or "PUBLISH" }:
                 return true;
             case null:
             case WriteCommand when !spec.Flags.HasFlag(CommandFlags.Admin) || spec.Keys != KeySpec.None:
