@@ -50,13 +50,23 @@ public sealed class FencingTokenTests(FencingTokenTests.Export export) : IClassF
     }
 
     [Fact]
-    public void AHeldClusterLoadsTheKeys()
+    public void AHeldClusterLoadsTheKeysAndSaysHowToRaiseTheTokensLater()
     {
-        using var node = NodeProcess.Start(_directory.Sub("held"), "--hold-cluster-level", "6");
-        Assert.Contains("errors: 0,", Pipe(node.Port).Text, StringComparison.Ordinal);
+        string revision;
+        using (var held = NodeProcess.Start(_directory.Sub("held"), "--hold-cluster-level", "6"))
+        {
+            var piped = Pipe(held.Port);
+            Assert.Contains("errors: 1,", piped.Text, StringComparison.Ordinal);
+            revision = (piped.Errors + piped.Text).Split("and send RAISEREV ")[1].Split('\n')[0].Trim();
+            using var early = held.Connect();
+            Assert.InRange(early.Call("GETREV", "kept")[1].Integer, 1, export.LastToken);
+        }
+
+        using var node = NodeProcess.Start(_directory.Sub("held"));
         using var client = node.Connect();
-        Assert.True(client.Call("RAISEREV", "1").IsError);
-        Assert.InRange(client.Call("GETREV", "kept")[1].Integer, 1, export.LastToken);
+        RedisServers.Until(() => client.Text("RAISEREV", revision) == "+OK");
+        Assert.Equal("+OK", client.Text("SET", "lock", "next"));
+        Assert.True(client.Call("GETREV", "lock")[1].Integer > export.LastToken);
     }
 
     [Theory]

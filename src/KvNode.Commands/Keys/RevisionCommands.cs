@@ -29,7 +29,10 @@ internal static class RevisionCommands
     ];
 
     // acl_check_cmd fails for an unknown command, and Redis before 7.0 lacks it. For a user without permission it succeeds, so that user gets the error.
-    private static ReadOnlySpan<byte> Script => "if pcall(redis.acl_check_cmd,'RAISEREV',ARGV[1]) then return redis.call('RAISEREV',ARGV[1]) end"u8;
+    // Only a KvNode has GETREV.
+    private static ReadOnlySpan<byte> Script => "if pcall(redis.acl_check_cmd,'RAISEREV',ARGV[1]) then return redis.call('RAISEREV',ARGV[1]) "u8
+        + "elseif pcall(redis.acl_check_cmd,'GETREV','k') then return redis.error_reply('ERR the keys load, but fencing tokens go back below cluster level 7. "u8
+        + "If clients use them, upgrade or end the hold, and send RAISEREV '..ARGV[1]) end"u8;
 
     /// <summary>The script's call, which any Redis accepts.</summary>
     public static byte[] EncodeScript(long revision) => CommandArgs.Encode("EVAL"u8.ToArray(), Script.ToArray(), "0"u8.ToArray(), CommandNumbers.Text(revision));
