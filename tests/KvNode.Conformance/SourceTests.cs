@@ -45,6 +45,20 @@ public sealed class SourceTests : IDisposable
         Assert.Equal("+OK", client.Text("SET", "mine", "1"));
     });
 
+    [Fact]
+    public void TheBalancerPortShowsTheLinkUntilTheCutover()
+    {
+        var port = Ports.Free();
+        using var redis = Start();
+        using var node = NodeProcess.Start(_directory.Sub("balanced"), "--balancer-addr", $"127.0.0.1:{port}");
+        using var client = new RespClient(port, Patience);
+        Assert.Equal("+OK", client.Text("REPLICAOF", "127.0.0.1", $"{redis.Port}"));
+        Assert.Contains("role:slave\r\n", client.Call("INFO").Text, StringComparison.Ordinal);
+        Until(() => client.Call("INFO", "replication").Text.Contains("master_link_status:up", StringComparison.Ordinal));
+        Assert.Equal("+OK", client.Text("REPLICAOF", "NO", "ONE"));
+        Assert.Contains("role:master\r\n", client.Call("INFO").Text, StringComparison.Ordinal);
+    }
+
     /// <summary>FAILOVER at the source. Two replicas of each other would take no writes.</summary>
     [Fact]
     public void TheSourceCanHandOverToTheNode()

@@ -30,15 +30,14 @@ internal static class InfoReport
         new("Errorstats", CallsInfo.Errors),
         new("Latencystats", CallsInfo.Latencies, IsDefault: false),
         Section("Events", EventsInfo.Write) with { IsDefault = false },
-        Section("Cluster", static (to, node) => NodeInfo.Cluster(to, node, node.IsClusterMode)),
     ];
 
     /// <summary>They replace the sections of their names. All members and shards pass for one plain master there.</summary>
+    /// <remarks>A feature's section replaces these in turn. So a cluster that follows a Redis says <c>slave</c> here too, and shows its link.</remarks>
     private static readonly InfoSection[] AtBalancerPort =
     [
         Section("Server", static (to, node) => NodeInfo.Server(to, node, showsCluster: false)),
         Section("Replication", ReplicationInfo.WriteAsOnlyMaster),
-        Section("Cluster", static (to, node) => NodeInfo.Cluster(to, node, showsCluster: false)),
     ];
 
     /// <summary>The sections asked for by name in any case, each once and in the fixed order; none asked for or <c>default</c> = those of every
@@ -50,8 +49,9 @@ internal static class InfoReport
 
         // Client libraries send a plain INFO at each connect, and do not read the counts. A caller who names the section gets exact ones.
         var isExact = IsWanted("Keyspace", isInDefault: false, wanted);
+        var cluster = Section("Cluster", (to, control) => NodeInfo.Cluster(to, control, showsCluster: control.IsClusterMode && !isBalancerPort));
         var keyspace = Section("Keyspace", (to, control) => NodeInfo.Keyspace(to, control, isExact, elsewhere));
-        return Write(node, [.. BeforeFeatures, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures, .. ofPort, keyspace], wanted);
+        return Write(node, [.. BeforeFeatures, .. ofPort, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures, cluster, keyspace], wanted);
     }
 
     /// <summary>The same, out of these sections.</summary>
