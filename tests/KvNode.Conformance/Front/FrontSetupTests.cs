@@ -19,6 +19,18 @@ public sealed class FrontSetupTests
     }
 
     [Fact]
+    public void ExecReturnsNullAfterAWatchAtAShardThatIsDrained()
+    {
+        using var shards = new ShardSet(2);
+        var front = shards.Front(0);
+        front.Expect("WATCH a", "+OK");
+        var drain = Tool.Run(Repository.NodeBinary, ["shards", "drain", $"127.0.0.1:{shards.Nodes[1].Port}"]);
+        Assert.True(drain.ExitCode == 0, drain.Errors);
+        shards.Data(1).UntilMatch("GET a", "^-CLUSTERDOWN");
+        front.Expect("MULTI; SET a 1; EXEC; WATCH a; MULTI; INCR a; EXEC", "+OK +QUEUED nil* +OK +OK +QUEUED [:1]");
+    }
+
+    [Fact]
     public void LinksWorkWithASecretAndRenamedCommands()
     {
         string[] flags = ["--cluster-secret", "the secret of these shards", "--rename-command", "KEYS", "list", "--rename-command", "MGET", "many", "--rename-command", "EXEC", "run"];

@@ -25,6 +25,9 @@ internal sealed class FrontTransaction(FrontParts front)
 
     private bool HasWatch => _watching is not null || _isWatchLost || _transaction.HasWatch;
 
+    /// <summary>A removed shard knows no other one, so it answers this in place of MOVED.</summary>
+    private static ReadOnlySpan<byte> AbortedByRemovedShard => "-EXECABORT Transaction discarded because of: CLUSTERDOWN Hash slot not served"u8;
+
     private CallKeys Keys => _transaction.Keys;
 
     /// <summary>A command was refused. After MULTI, EXEC will run no other one.</summary>
@@ -242,6 +245,10 @@ internal sealed class FrontTransaction(FrontParts front)
             front.Exchange.Send(pipeline, 0, channel);
             channel.Flush();
             await front.Exchange.CollectAsync(pipeline, 0, 1, emits);
+            if (pipeline.ReplyOf(0).Span.StartsWith(AbortedByRemovedShard))
+            {
+                pipeline[0].Fate = Fate.Refused;
+            }
         }
 
         FollowSelect(pipeline);
