@@ -42,6 +42,9 @@ internal sealed class NodeCalls(FrontParts front) : IDisposable
             case "CLIENT|CACHING":
                 await NoteCachingAsync(command);
                 break;
+            case "CLIENT|KILL" or "CLIENT|UNBLOCK" when front.Session.Info.IsAtBalancerPort:
+                await ClientsById.ChangeAsync(front, command);
+                break;
             case "MONITOR":
                 await MonitorAsync(command);
                 break;
@@ -59,7 +62,7 @@ internal sealed class NodeCalls(FrontParts front) : IDisposable
     public async ValueTask ReportAsync(PendingCommand command)
     {
         var sections = InfoReport.WantedSections(command.Args);
-        if (InfoReport.IsWanted("Keyspace", isInDefault: true, sections))
+        if (front.Session.Info.IsAtBalancerPort && InfoReport.IsWanted("Keyspace", isInDefault: true, sections))
         {
             await front.Channels.WaitAsync(front.Fronts.Counts.RefreshAsync(isExact: InfoReport.IsWanted("Keyspace", isInDefault: false, sections)));
         }
