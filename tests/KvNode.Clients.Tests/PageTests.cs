@@ -54,7 +54,7 @@ public sealed class PageTests
         Libraries.RequireInstalled();
         using var directory = new TempDirectory("page");
         var port = Ports.Free();
-        string[][] flags = [["--slot-move-rate", "5000"], ["--http", $"127.0.0.1:{port}"], []];
+        string[][] flags = [["--slot-move-rate", "5000"], ["--http", $"127.0.0.1:{port}", "--balancer-addr", "127.0.0.1:0"], []];
         NodeProcess[] nodes = [.. flags.AsParallel().AsOrdered().Select((own, i) => Nodes.Start(directory.Sub($"{i}"), ["--cluster-mode", .. own]))];
         using NodeProcess source = nodes[0], target = nodes[1], third = nodes[2];
         using RespClient from = source.Connect(), to = target.Connect(), other = third.Connect();

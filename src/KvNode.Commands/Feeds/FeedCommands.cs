@@ -1,9 +1,11 @@
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Projections;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -34,6 +36,7 @@ internal static class FeedCommands
                     Reach = new() { NeedsAllKeys = static _ => true },
                     Cost = new() { AppliesSlowly = true },
                     Event = KeyEvent.Plain("feed-create"),
+                    Routing = new() { PrefixAt = 3 },
                 },
                 new WriteCommand("FEED|DROP", 3, KeySpec.At(2), CommandFlags.NoScript, "stream", "Ends a feed, and leaves an ordinary stream.", Drop)
                 {
@@ -61,7 +64,6 @@ internal static class FeedCommands
                 },
                 CommandHelp.Row("FEED", "stream", Since, ClusterLevel.Third),
             ],
-            Routing = new() { Crossing = Crossing.DataPort },
         },
     ];
 
@@ -129,6 +131,14 @@ internal static class FeedCommands
         if (!cx.Db.IsFeed(cx.Args[2]) || FeedRecord.Find(cx.Db, FeedKeys.RecordName(cx.Db.Database, cx.Args[2]), out var prefix) is not { } record)
         {
             cx.Reply.Error("ERR no such feed"u8);
+            return;
+        }
+
+        // Only the shard knows the prefix. A front's client would take the keys of this shard for all.
+        if (cx.Reply.Client is ClientInfo { HasFront: true } && SlotTable.In(cx.Db) is { } slots
+            && CrossingRules.RefusalOfPrefix("feed|list", cx.Args[2], prefix, new KeyScope(slots.Rule, cx.Db.Database)) is { } refusal)
+        {
+            RespError.Say(cx.Reply, refusal);
             return;
         }
 

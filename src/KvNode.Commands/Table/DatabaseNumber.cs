@@ -20,7 +20,7 @@ internal static class DatabaseNumber
     /// <summary>Whether a client can have other databases than 0. A Redis Cluster has none, but an anchor shard keeps them. Until there are shards,
     /// the balancer port refuses nothing, so a node can get <c>--cluster-mode</c> before the cluster gets <c>spread-keys</c>.</summary>
     public static bool MaySelect(IFeatureHost node, ClientInfo client) =>
-        !node.IsClusterMode || (SlotTable.Of(node.Store)?.Rule.HasAnchor ?? (client.IsAtBalancerPort || node.State.SpreadKeys.HasAnchor));
+        !node.IsClusterMode || (SlotTable.Of(node.Store)?.Rule.HasAnchor ?? (client.HasFront || node.State.SpreadKeys.HasAnchor));
 
     /// <summary>The number of databases that a client can select.</summary>
     public static int CountFor(IFeatureHost node, ClientInfo client) => MaySelect(node, client) ? node.State.Databases : 1;

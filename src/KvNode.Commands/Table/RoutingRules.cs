@@ -18,6 +18,9 @@ internal readonly struct RoutingRules
     /// <summary>See <see cref="CommandSpec.Crossing"/>. A row must state it if it writes or finds keys without naming them. Null for most.</summary>
     public Crossing? Crossing { get; init; }
 
+    /// <summary>The argument with a prefix that the command covers only in the shard of its key. A front refuses it if other shards may have such keys. 0 for most.</summary>
+    public int PrefixAt { get; init; }
+
     /// <inheritdoc cref="PushRule"/>
     public PushRule? Pushes { get; init; }
 

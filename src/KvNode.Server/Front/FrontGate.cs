@@ -75,7 +75,8 @@ internal sealed class FrontGate(FrontParts front)
             return verdict;
         }
 
-        return CommandTable.AdmitResolved(spec, args, reply, _services.RespLimits.ValueBytesMax) is not null && AdmitsHere(spec, reply) ? Admission.Admitted : Admission.Refused;
+        var isAdmitted = CommandTable.AdmitResolved(spec, args, reply, _services.RespLimits.ValueBytesMax) is not null && AdmitsHere(spec, args, reply);
+        return isAdmitted ? Admission.Admitted : Admission.Refused;
     }
 
     public async ValueTask CatchUpAsync()
@@ -153,19 +154,23 @@ internal sealed class FrontGate(FrontParts front)
             + "Repeat the last change of that user, at that shard's data port if need be");
     }
 
-    private bool AdmitsHere(CommandSpec spec, RespWriter reply)
+    private bool AdmitsHere(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
         if (front.Messages.IsSubscriber && reply.Protocol == 2 && !spec.Routing.IsForSubscribers)
         {
             RespError.NotForSubscribers(reply, spec.DisplayName);
         }
-        else if (spec.Crossing == Crossing.Cluster)
+        else if (spec.Crossing == Crossing.Cluster && _client.Info.IsAtBalancerPort)
         {
             reply.Error(RespError.ClusterDisabled);
         }
-        else if (spec.Crossing is Crossing.DataPort or Crossing.Unstated)
+        else if (spec.Crossing == Crossing.Unstated || (spec.Crossing == Crossing.DataPort && _client.Info.IsAtBalancerPort))
         {
             _ = Refuse(reply, CrossingRules.OfDataPort(spec));
+        }
+        else if (spec.Routing.PrefixAt > 0 && front.Routes.IsSharded && CrossingRules.RefusalOfPrefix(spec, args, front.Scope) is { } refusal)
+        {
+            _ = Refuse(reply, refusal);
         }
         else
         {

@@ -11,8 +11,11 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
 
     public RespConnection Clients => clients;
 
-    /// <summary>Registers the sessions that have a front.</summary>
+    /// <summary>Registers the sessions of <see cref="ShardScope.BalancerPort"/>.</summary>
     public RespConnection FrontClients { get; } = new(services with { IsBalancerPort = true }, list, log);
+
+    /// <summary>For a request without the header <c>KvNode-Shards</c>.</summary>
+    public ShardScope DefaultScope { get; init; }
 
     public ClientList List => list;
 
@@ -32,7 +35,7 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
     {
         Interlocked.Increment(ref services.Stats.ConnectionsReceived);
         var own = new HttpConnection(this, connection);
-        if (!own.TryBegin(isForAllShards: false))
+        if (!own.TryBegin(ShardScope.ThisShard))
         {
             await RefuseAsync(connection, next);
             return;

@@ -6,46 +6,72 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace KvNode.Server.Http;
 
+/// <summary>The shards that a request over HTTP reaches.</summary>
+internal enum ShardScope
+{
+    /// <summary>As at a data port.</summary>
+    ThisShard,
+
+    /// <summary>A front takes the commands to all shards. Commands about the node, such as INFO, CLUSTER and BGSAVE, answer as at a data port.</summary>
+    AllKeys,
+
+    /// <summary>As at a balancer port, where the node passes for one plain master.</summary>
+    BalancerPort,
+}
+
 /// <summary>Begins and ends the session of one HTTP connection. The connection's features have the <see cref="HttpCaller"/> of that session.</summary>
-/// <remarks>A session either sees one shard, or has a front as those of the balancer port have. A request of the other kind replaces the session.
+/// <remarks>A session has one <see cref="ShardScope"/>, and a request with another one replaces the session. The first has no front, because a health check needs none.
 /// With two sessions the connection would count twice against <c>maxclients</c>, and the idle one would end it during a long request of the other.</remarks>
 internal sealed class HttpConnection(HttpCallers node, ConnectionContext connection)
 {
     private const string ShardsHeader = "KvNode-Shards";
 
     private volatile HttpCaller? _caller;
+    private ShardScope _scope;
     private Session? _session;
     private Task _running = Task.CompletedTask;
 
     /// <summary>Gives a request the session that its header asks for. If the node has too many clients, the request has no caller afterwards.</summary>
-    public static ValueTask FollowHeaderAsync(HttpContext context)
+    /// <returns>False: the request is answered, because its header has an unknown value.</returns>
+    public static async ValueTask<bool> TryFollowHeaderAsync(HttpContext context)
     {
-        var wantsAllShards = "all".Equals(context.Request.Headers[ShardsHeader], StringComparison.OrdinalIgnoreCase);
-        if (context.Features.Get<HttpConnection>() is not { _caller.HasEnded: false, _session: { } session } own)
+        if (context.Features.Get<HttpConnection>() is not { _caller.HasEnded: false } own)
         {
-            return default;
+            return true;
         }
 
-        var hasFront = session.Connection.Channel is not null;
-        return hasFront == wantsAllShards ? default : own.ReplaceAsync(wantsAllShards);
+        if (own.ScopeOf(context.Request.Headers[ShardsHeader].ToString()) is not { } scope)
+        {
+            await HttpGate.RefuseAsync(context.Response, StatusCodes.Status400BadRequest, $"the header {ShardsHeader} must be 'all' or 'this'");
+            return false;
+        }
+
+        if (scope != own._scope)
+        {
+            await own.EndAsync();
+            _ = own.TryBegin(scope);
+        }
+
+        return true;
     }
 
     /// <returns>False: the node has too many clients.</returns>
-    public bool TryBegin(bool isForAllShards)
+    public bool TryBegin(ShardScope scope)
     {
-        var clients = isForAllShards ? node.FrontClients : node.Clients;
+        var clients = scope == ShardScope.BalancerPort ? node.FrontClients : node.Clients;
         var caller = new HttpCaller(node.Memory)
         {
             IsCertified = connection.Features.Get<TlsState>() is { IsCertified: true },
             IsLockedOut = () => clients.IsLockedOut(connection),
         };
-        var front = isForAllShards ? node.Services.Fronts!.Create(new PipeConnection(caller)) : null;
+        var front = scope == ShardScope.ThisShard ? null : node.Services.Fronts!.Create(new PipeConnection(caller));
         if (clients.Register(connection, front?.Transport ?? caller, front?.Channel, isOverHttp: true) is not { } session)
         {
             return false;
         }
 
         clients.AllowBacklog(session);
+        _scope = scope;
         _session = session;
         _caller = caller;
         _running = RunAsync(session, front, caller);
@@ -73,11 +99,13 @@ internal sealed class HttpConnection(HttpCallers node, ConnectionContext connect
         _session!.Dispose();
     }
 
-    private async ValueTask ReplaceAsync(bool isForAllShards)
+    private ShardScope? ScopeOf(string header) => header.ToUpperInvariant() switch
     {
-        await EndAsync();
-        _ = TryBegin(isForAllShards);
-    }
+        "" => node.DefaultScope,
+        "ALL" => ShardScope.BalancerPort,
+        "THIS" => ShardScope.ThisShard,
+        _ => null,
+    };
 
     private async Task RunAsync(Session session, IFront? front, HttpCaller caller)
     {

@@ -36,9 +36,9 @@ internal sealed class NodeRoutes(HttpGate gate, INodeControl node, WebdisRoutes 
 
     private async Task RunAsync(HttpContext context)
     {
-        if (node.IsClusterMode)
+        if (node.IsClusterMode && !await HttpConnection.TryFollowHeaderAsync(context))
         {
-            await HttpConnection.FollowHeaderAsync(context);
+            return;
         }
 
         if (await gate.AdmitAsync(context) is { } caller)

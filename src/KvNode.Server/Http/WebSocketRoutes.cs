@@ -41,8 +41,7 @@ internal sealed class WebSocketRoutes
             return;
         }
 
-        await HttpConnection.FollowHeaderAsync(context);
-        if (await _gate.AdmitAsync(context) is not { } caller)
+        if (!await HttpConnection.TryFollowHeaderAsync(context) || await _gate.AdmitAsync(context) is not { } caller)
         {
             return;
         }

@@ -121,7 +121,11 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
 
         async Task StartWebAsync(ListenAddress address, RequestDelegate answer)
         {
-            var callers = new HttpCallers(services, _connections!, clients, log) { RequestBytesMax = Math.Min(settings.RequestBytesMax, options.QueryBufferBytes) };
+            var callers = new HttpCallers(services, _connections!, clients, log)
+            {
+                RequestBytesMax = Math.Min(settings.RequestBytesMax, options.QueryBufferBytes),
+                DefaultScope = options.Balancer is null ? ShardScope.ThisShard : ShardScope.AllKeys,
+            };
             _webs.Add(await WebListener.StartAsync(address, callers, answer, _listener!.Room, log, tls));
             Log.ListeningForHttp(log, _webs[^1].Address);
         }

@@ -18,7 +18,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     private bool HasLeader => services.Engine.Status.LeaderId != 0;
 
     /// <summary>The command waits for other nodes, so it needs <see cref="RunLocalAsync"/>.</summary>
-    public bool AsksMembers(CommandSpec command) => services.IsBalancerPort && command is LocalCommand { RunAtBalancerPort: not null };
+    public bool AsksMembers(CommandSpec command) => client.Info.IsAtBalancerPort && command is LocalCommand { RunAtBalancerPort: not null };
 
     public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
     {

@@ -213,6 +213,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             ConnectedAtMs = now,
             IsAtSentinelPort = services.IsSentinelPort,
             IsAtBalancerPort = services.IsBalancerPort,
+            HasFront = channel is not null,
             LastActiveMs = now,
             Stats = services.Stats,
             Monitors = services.Node.Monitors,

@@ -3,11 +3,12 @@ using KvNode.Testing;
 
 namespace KvNode.Conformance.Front;
 
-/// <summary>Requests over HTTP that ask for all shards. They go to the second shard, which has the tag <c>{c}</c>.</summary>
+/// <summary>Requests over HTTP at a node with a balancer port. They go to the second shard, which has the tag <c>{c}</c>.</summary>
 [Collection<SharedShards>]
 public sealed class FrontHttpTests : IDisposable
 {
     private const string All = "KvNode-Shards: all\r\n";
+    private const string This = "KvNode-Shards: this\r\n";
 
     private readonly ShardSet _shards;
     private readonly RespClient _front;
@@ -33,9 +34,23 @@ public sealed class FrontHttpTests : IDisposable
         {
             Assert.Equal("""{"KEYS":["{a}","{b}","{c}"]}""", _wire.Get("/KEYS/*", All).Body);
             Assert.Equal("""{"GET":"1"}""", _wire.Get("/GET/{a}", All).Body);
-            Assert.Equal("""{"KEYS":["{c}"]}""", _wire.Get("/KEYS/*").Body);
-            Assert.Contains("MOVED", _wire.Get("/GET/{a}").Body, StringComparison.Ordinal);
+            Assert.Equal("""{"KEYS":["{c}"]}""", _wire.Get("/KEYS/*", This).Body);
+            Assert.Contains("MOVED", _wire.Get("/GET/{a}", This).Body, StringComparison.Ordinal);
+            Assert.Equal("""{"KEYS":["{a}","{b}","{c}"]}""", _wire.Get("/KEYS/*").Body);
         }
+
+        Assert.Equal(400, _wire.Get("/KEYS/*", "KvNode-Shards: own\r\n").Status);
+    }
+
+    [Fact]
+    public void WithoutTheHeaderCommandsAboutTheNodeAnswerAsAtItsDataPort()
+    {
+        var id = _shards.Data(1).Call("CLUSTER", "MYID").Text;
+        Assert.Equal($$"""[{"result":"1"},{"result":"{{id}}"}]""", Post("/pipeline", """[["GET","{a}"],["CLUSTER","MYID"]]""").Body);
+        Assert.Matches("cluster_enabled:1(?s:.*)db0:keys=1,", _wire.Get("/INFO/cluster/keyspace.txt").Body);
+        Assert.Matches("cluster_enabled:0(?s:.*)db0:keys=3,", _wire.Get("/INFO/cluster/keyspace.txt", All).Body);
+        Assert.Equal("""{"SAVE":[true,"OK"]}""", _wire.Get("/SAVE").Body);
+        Assert.Contains("only at a data port", _wire.Get("/SAVE", All).Body, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -50,7 +65,7 @@ public sealed class FrontHttpTests : IDisposable
         Assert.Equal("""{"SET":[true,"OK"]}""", _wire.Ask("PUT", "/SET/{a}", All, value).Body);
         Assert.Equal(value, _wire.Get("/GET/{a}.txt", All).Body);
 
-        _wire.Send($"GET /SUBSCRIBE/news HTTP/1.1\r\nHost: localhost\r\n{All}\r\n");
+        _wire.Send("GET /SUBSCRIBE/news HTTP/1.1\r\nHost: localhost\r\n\r\n");
         Assert.Equal(200, _wire.Receive(hasBody: false).Status);
         Assert.Equal("""{"SUBSCRIBE":["subscribe","news",1]}""", _wire.ReadChunk());
         _front.Expect("PUBLISH news hello", ":1");
@@ -94,5 +109,5 @@ public sealed class FrontHttpTests : IDisposable
         RedisServers.Until(() => owner.Call("INFO", "clients").Text.Contains("\nblocked_clients:0", StringComparison.Ordinal));
     }
 
-    private HttpAnswer Post(string path, string body) => _wire.Ask("POST", path, All, body);
+    private HttpAnswer Post(string path, string body) => _wire.Ask("POST", path, body: body);
 }

@@ -62,6 +62,8 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
             }
         }
 
+        // FLUSHALL would leave the feed to the next test.
+        comparison.Run([Script.Words("FEED DROP feed")]);
         Assert.True(comparison.Differences.Count == 0, string.Join('\n', comparison.Differences));
         return comparison.Refused;
     }
@@ -149,8 +151,8 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
         var name when OfNode.Contains(name) => reply[..1],
         var name when Timed.Contains(name) => Number().Replace(reply, ":0"),
 
-        // The payload of a stream has times.
-        "DUMP" => reply.Split('\r')[0],
+        // The payload of a stream has times, and the list of a feed has revisions.
+        "DUMP" or "FEED" => reply.Split('\r')[0],
         _ => Moment().Replace(reply, "now"),
     };
 

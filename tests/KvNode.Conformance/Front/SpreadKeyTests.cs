@@ -18,7 +18,7 @@ public sealed class SpreadKeyTests : IClassFixture<SpreadFixture>
     [Fact]
     public void EachRowAnswersAsAtOneNodeWithAnchoredKeys()
     {
-        string[] refusable = ["ACL", "ASKING", "BGREWRITEAOF", "BGSAVE", "CLUSTER", "FEED", "FT.CREATE", "MIGRATE", "RAFT", "SAVE", "SLOT", "SWAPDB"];
+        string[] refusable = ["ACL", "ASKING", "BGREWRITEAOF", "BGSAVE", "CLUSTER", "FT.CREATE", "MIGRATE", "RAFT", "SAVE", "SLOT", "SWAPDB"];
         var refused = FrontRowTests.CompareEachRow(_fixture, tag: "", protocol: 2, mayCrossSlots: false);
         Assert.DoesNotContain(refused, name => !Array.Exists(refusable, prefix => name.StartsWith(prefix, StringComparison.Ordinal)));
     }
@@ -34,6 +34,22 @@ public sealed class SpreadKeyTests : IClassFixture<SpreadFixture>
         front.Expect("FT.SEARCH i @f:{x} NOCONTENT; FT.DROPINDEX i", "[:1, 'doc:1'] +OK");
         _shards.Data(0).Expect("EXISTS b d", ":2");
         _shards.Data(2).ExpectMatch("CLUSTER KEYSLOT a; GET a", "^:16384 -ANCHORED .*balancer port");
+    }
+
+    [Fact]
+    public void AFeedWorksIfOneSlotHasItsStreamAndItsKeys()
+    {
+        const string Refusal = @"-ERR 'feed\|\w+' works only at a data port if other shards may have keys of the prefix";
+        var front = _shards.Front();
+        front.ExpectMatch("FEED CREATE f job:; SET job:1 x; FEED LIST f; FEED DROP f", @"^\+OK \+OK .*'job:1'.* :1$");
+        front.ExpectMatch("FEED CREATE cache:{a}f cache:{a}:; SET cache:{a}:1 x; FEED LIST cache:{a}f; FEED DROP cache:{a}f", @"^\+OK \+OK .*'cache:\{a\}:1'.* :1$");
+        Assert.All(["f session:", "f ''", "cache:f job:", "cache:{b}f cache:{a}:"], words => front.ExpectMatch($"FEED CREATE {words}", Refusal));
+        front.ExpectMatch("SELECT 1; MULTI; SELECT 0; FEED CREATE f session:; DISCARD; SELECT 0", Refusal);
+
+        // The feed of a data port sees one shard's part of the prefix.
+        _shards.Data(0).ExpectMatch("FEED CREATE f session:; SET session:{b} x; FEED LIST f", @"'session:\{b\}'");
+        Assert.All(["FEED LIST f", "MULTI; FEED LIST f; EXEC", "MULTI; SET k v; FEED LIST f; EXEC"], script => front.ExpectMatch(script, Refusal));
+        front.Expect("FEED DROP f", ":1");
     }
 
     [Fact]

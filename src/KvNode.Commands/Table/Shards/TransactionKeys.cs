@@ -37,7 +37,7 @@ internal struct TransactionKeys
             || crossing.MaySplit || (crossing.NeedsAllKeys && !CallKeys.Of(spec, args, scope).NeedsAllShards);
 
         // The shard would give its own refusal only at EXEC, while the other parts of a split transaction run.
-        return isAllowed ? spec.ShardRefusal?.Invoke(args, scope) : CrossingRules.InTransaction(spec);
+        return isAllowed ? spec.ShardRefusal?.Invoke(args, scope) ?? CrossingRules.RefusalOfPrefix(spec, args, scope) : CrossingRules.InTransaction(spec);
     }
 
     /// <param name="databases">The number that SELECT accepts.</param>

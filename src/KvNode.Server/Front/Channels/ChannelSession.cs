@@ -45,6 +45,7 @@ internal sealed class ChannelSession : IChannelUser
             ConnectedAtMs = now,
             IsAtBalancerPort = true,
             HasEarlierFront = link is { CallerLevel: < ClusterLevel.Seventh },
+            HasFront = true,
             LastActiveMs = now,
             Stats = services.Stats,
             Monitors = services.Node.Monitors,

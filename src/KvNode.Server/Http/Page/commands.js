@@ -9,6 +9,9 @@ const forbidden = new Set();
 // With this header a node runs a request at the shards that have its keys, and a list has the keys of all shards.
 const ALL_SHARDS = { "KvNode-Shards": "all" };
 
+// Every other request names this shard, because a node with a balancer port would reach all of them by default.
+const THIS_SHARD = { "KvNode-Shards": "this" };
+
 const isDenied = reply => reply instanceof Error && (reply.message.startsWith("NOPERM") || reply.isForbidden === true);
 const forbiddenError = name => Object.assign(new Error(`${name} is not allowed over HTTP`), { isForbidden: true });
 const run = async (...commands) => decode(await runNamed(commands, {}));
@@ -52,7 +55,8 @@ async function runAllowed(commands, headers) {
     return replies;
 }
 
-const post = (path, body, options) => fetch(location.origin + location.pathname + path, { method: "POST", body, ...options });
+const post = (path, body, options) =>
+    fetch(location.origin + location.pathname + path, { method: "POST", body, ...options, headers: { ...THIS_SHARD, ...options.headers } });
 
 async function errorOf(response) {
     const message = (await response.json().catch(() => ({}))).error ?? `the node answers ${response.status}`;
