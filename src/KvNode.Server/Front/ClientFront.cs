@@ -53,7 +53,7 @@ internal sealed class ClientFront : IFront
             var exchange = new Exchange(_fronts, session, channels, output, messages);
             var parts = new FrontParts(_fronts, session, output, messages, channels, exchange, new Forwarder(_fronts, session, channels, exchange, output));
             using var dispatcher = new FrontDispatcher(parts);
-            _measure = () => dispatcher.HeldBytes + channels.HeldBytes + messages.HeldBytes;
+            _measure = () => dispatcher.HeldBytes + exchange.Memory.Bytes + channels.HeldBytes + messages.HeldBytes + output.UnsentBytes;
             await using var ended = session.Info.Ended.UnsafeRegister(static alarm => ((Alarm)alarm!).Set(mayRunHere: false), alarm);
             await using var gone = session.Connection.Gone.UnsafeRegister(static alarm => ((Alarm)alarm!).Set(mayRunHere: false), alarm);
             await ServeAsync(parts, dispatcher);

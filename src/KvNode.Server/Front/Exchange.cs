@@ -12,6 +12,9 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
     // Messages wait for the replies that the pipeline keeps.
     private bool _holdsMessages;
 
+    /// <summary>Counts each pipeline from its first attempt on.</summary>
+    public CommandMemory Memory { get; } = new();
+
     public async ValueTask RunAsync(Pipeline pipeline)
     {
         await SendAsync(pipeline, 0, pipeline.Count);
@@ -22,6 +25,8 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
     /// <param name="earlier">Its requests are in flight, so a shard of theirs keeps its channel.</param>
     public async ValueTask SendAsync(Pipeline pipeline, int first, int end, params Pipeline[] earlier)
     {
+        pipeline.CountIn(Memory);
+
         // A channel that closes meanwhile must still get the rest of its run. A second one would change the order.
         var (lastShard, last) = (0UL, (ShardChannel?)null);
         Dictionary<ulong, ShardChannel>? used = earlier.Length > 0 ? ChannelsOf(earlier) : null;
@@ -84,6 +89,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     public async ValueTask CollectAsync(Pipeline pipeline, int first, int end, bool emits = false, long bytesMax = long.MaxValue)
     {
+        pipeline.CountIn(Memory);
         var hasLoss = false;
         for (var i = first; i < end; i++)
         {

@@ -150,6 +150,7 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
     /// <summary>CLIENT PAUSE holds this node's clients, wherever their keys are.</summary>
     private async ValueTask WaitOutPauseAsync(Pipeline pipeline, int first)
     {
+        pipeline.CountIn(exchange.Memory);
         var pause = session.Services.Node.Pause;
         var hasWrites = false;
         var hasOtherShards = false;

@@ -40,7 +40,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     }
 
     /// <summary>Any thread; about.</summary>
-    public long HeldBytes => _parser.HeldBytes + _pipeline.HeldBytes + _transaction.HeldBytes + (_subscriptions?.HeldBytes ?? 0) + (_alone?.Raw.Length ?? 0);
+    public long HeldBytes => _parser.HeldBytes + _transaction.HeldBytes + (_subscriptions?.HeldBytes ?? 0) + (_alone?.Raw.Length ?? 0) + (_doubtful?.Length ?? 0);
 
     /// <summary>Answers all whole commands, and keeps the rest.</summary>
     /// <returns>False: the connection ends.</returns>
@@ -67,6 +67,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
                 }
             }
 
+            front.Output.ReleaseOwn();
             if (step != Step.Drain)
             {
                 _received = default;

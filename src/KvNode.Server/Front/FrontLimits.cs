@@ -1,6 +1,6 @@
 namespace KvNode.Server.Front;
 
-/// <summary>The bounds of the front. The buffers of a client's channels also count for <c>--all-clients-buffer</c>, at both ends.</summary>
+/// <summary>The bounds of the front. All its buffers also count for <c>--all-clients-buffer</c>, and so do those at the far end of a channel.</summary>
 internal static class FrontLimits
 {
     /// <summary>One end of a channel may send so much that the other end has not asked for yet.</summary>
@@ -15,7 +15,7 @@ internal static class FrontLimits
     /// <summary>The memory of an idle channel's session.</summary>
     public const int ChannelBytes = 4 * KiB;
 
-    /// <summary>The memory of a queued command or a subscription, beside its bytes.</summary>
+    /// <summary>The memory of a queued command, a request or a subscription, beside its bytes.</summary>
     public const int QueuedCommandBytes = 96;
 
     /// <summary>Each end of a link sends something within so many milliseconds.</summary>
@@ -37,6 +37,9 @@ internal static class FrontLimits
 
     /// <summary>A longer reply goes to the client in pieces. If its link breaks meanwhile, the connection ends.</summary>
     public const int WholeReplyBytesMax = 64 * KiB;
+
+    /// <summary>A client keeps the buffer of a reply that the front has written itself only if the reply was so short.</summary>
+    public const int KeptReplyBytesMax = 1 * KiB;
 
     /// <summary>The front takes no further command into a pipeline of so many commands, or of <see cref="PipelineBytesMax"/>.</summary>
     public const int PipelineRequestsMax = 4096;

@@ -22,16 +22,30 @@ internal sealed class FrontOutput(PipeWriter writer, ClientInfo client, FrontSta
     /// <summary>The client has the first part of a reply, so no message and no error can follow now.</summary>
     public bool IsWithinReply { get; private set; }
 
+    /// <summary>The bytes of a flush that waits for a slow client. Any thread may read this count.</summary>
+    public long UnsentBytes { get; private set; }
+
     public bool HasUnflushed => _unflushed > 0;
 
     public bool IsFull => _unflushed >= FrontLimits.WholeReplyBytesMax;
 
-    /// <summary>An empty writer for a reply of the front's own. It is valid until the next call.</summary>
+    /// <summary>An empty writer for a reply of the front's own. It is valid until the next call, and at most until its command ends.</summary>
     public RespWriter BeginOwn()
     {
-        _own.Reset();
+        ReleaseOwn();
         _own.Protocol = client.Protocol;
         return _own;
+    }
+
+    /// <summary>Drops the last reply of the front's own. An idle client must not keep the buffer of a long one, such as a joined MGET.</summary>
+    public void ReleaseOwn()
+    {
+        if (_own.Length > FrontLimits.KeptReplyBytesMax)
+        {
+            _own.Dispose();
+        }
+
+        _own.Reset();
     }
 
     /// <summary>An error that one cluster would not have given. It is valid as <see cref="BeginOwn"/> is.</summary>
@@ -71,8 +85,11 @@ internal sealed class FrontOutput(PipeWriter writer, ClientInfo client, FrontSta
     /// <exception cref="FrontClosedException">The client has gone within a long reply, whose rest nobody needs.</exception>
     public async ValueTask FlushAsync()
     {
+        UnsentBytes = _unflushed;
         _unflushed = 0;
-        if ((await writer.FlushAsync()).IsCompleted && IsWithinReply)
+        var flush = await writer.FlushAsync();
+        UnsentBytes = 0;
+        if (flush.IsCompleted && IsWithinReply)
         {
             throw new FrontClosedException("it has gone");
         }

@@ -32,6 +32,7 @@ internal sealed class Fronts : IFronts, IDisposable
         Outages = new ShardOutages(this, _stopping.Token);
         Users = new OtherUsers(this);
         Counts = new OtherCounts(this);
+        PartRoom = new PartRoom(clients, Patience);
         services.Node.ClusterPause?.OrderOtherShards = milliseconds => ShardPauses.OrderAsync(this, milliseconds);
     }
 
@@ -55,6 +56,8 @@ internal sealed class Fronts : IFronts, IDisposable
     public OtherUsers Users { get; }
 
     public OtherCounts Counts { get; }
+
+    public PartRoom PartRoom { get; }
 
     /// <summary>See <see cref="FrontLimits.ProbedListingsMax"/>. It has no wait handle, and a client may release it after the node's end.</summary>
     public SemaphoreSlim ProbedListings { get; } = new(FrontLimits.ProbedListingsMax);

@@ -13,6 +13,8 @@ internal sealed class Pipeline : IDisposable
     private readonly List<Place> _places = [];
     private ByteBuffer _commands;
     private ByteBuffer _replies;
+    private CommandMemory? _memory;
+    private long _countedBytes;
 
     public Span<Request> Requests => CollectionsMarshal.AsSpan(_requests);
 
@@ -25,9 +27,19 @@ internal sealed class Pipeline : IDisposable
 
     public int ReplyBytes => _replies.Length;
 
-    public long HeldBytes => (long)_commands.HeldBytes + _replies.HeldBytes;
+    /// <summary>The memory that its maker keeps for as long as the pipeline, such as the parts of a split command.</summary>
+    public long MakerBytes { get; set; }
+
+    private long HeldBytes => MakerBytes + _commands.HeldBytes + _replies.HeldBytes + ((long)Count * FrontLimits.QueuedCommandBytes);
 
     public ref Request this[int index] => ref Requests[index];
+
+    /// <summary>Counts the pipeline for its client from now until <see cref="Dispose"/>, with the replies that are still to come.</summary>
+    public void CountIn(CommandMemory memory)
+    {
+        _memory = memory;
+        memory.Report(ref _countedBytes, HeldBytes);
+    }
 
     /// <param name="before">The commands whose replies are the request's leading ones.</param>
     /// <returns>Its index.</returns>
@@ -112,6 +124,7 @@ internal sealed class Pipeline : IDisposable
 
         place.ReplyBytes += piece.Length;
         _replies.Append(piece);
+        _memory?.Report(ref _countedBytes, HeldBytes);
     }
 
     public void Answer(int index, ReadOnlySpan<byte> reply)
@@ -158,6 +171,7 @@ internal sealed class Pipeline : IDisposable
 
         _commands.Clear();
         _replies.Clear();
+        _memory?.Report(ref _countedBytes, 0);
         Emitted = 0;
     }
 

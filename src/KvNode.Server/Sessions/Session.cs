@@ -90,8 +90,8 @@ internal sealed class Session : IDisposable
 
     /// <summary>Memory that the client has the node hold: a command that is not whole or waits, a transaction, replies, subscriptions, names.
     /// Any thread; about.</summary>
-    public long HeldBytes => Connection.Parser.HeldBytes + Client.Queued.HeldBytes + Connection.Output.UnsentBytes + (Info.Subscriptions?.Bytes ?? 0)
-        + Connection.BacklogBytes + Blocked.HeldBytes + (Connection.Channel?.HeldBytes ?? 0)
+    public long HeldBytes => Connection.Parser.HeldBytes + Client.Queued.HeldBytes + (Info.Subscriptions?.Bytes ?? 0)
+        + Connection.BacklogBytes + Blocked.HeldBytes + (Connection.Channel?.HeldBytes ?? Connection.Output.UnsentBytes)
         + (sizeof(char) * ((long)Info.Name.Length + Info.LibraryName.Length + Info.LibraryVersion.Length));
 
     // The network brings late what a client sent while this node was away. The client has given up, and may have written a newer value

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Connections;
 namespace KvNode.Server.Sessions;
 
 /// <summary>The state that a session has beyond the usual, because a front feeds it. <c>Front/README.md</c> explains the front.</summary>
-/// <param name="heldBytes">Measures the buffers between the front and the session. Any thread.</param>
+/// <param name="heldBytes">Measures the buffers between the front and the session, which include the session's unsent replies. Any thread.</param>
 internal sealed class SessionChannel(SessionServices services, Func<long> heldBytes) : IDisposable
 {
     /// <summary>The session is that of the client's own connection. Any other has no socket of its own, and does not count against <c>maxclients</c>.</summary>

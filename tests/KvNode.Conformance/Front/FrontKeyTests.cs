@@ -187,7 +187,9 @@ public sealed class FrontKeyTests
             Assert.Equal(MiB, other.Call("GET", "a").Bytes!.Length);
         }
 
-        Assert.All([1, 2], shard => Assert.InRange(_shards.Data(shard).Count("mem_clients_normal"), MiB, 64 * MiB));
+        // The keys' shard holds only the rest of each reply that the front has no room for.
+        Assert.InRange(_shards.Data(1).Count("mem_clients_normal"), MiB, 64 * MiB);
+        Assert.InRange(_shards.Data(2).Count("mem_clients_normal"), 1, 64 * MiB);
         Assert.All(Enumerable.Range(0, Gets), _ => Assert.Equal(MiB, deaf[0].Read().Bytes!.Length));
     }
 

@@ -1,3 +1,4 @@
+using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Front;
@@ -16,7 +17,8 @@ internal struct ByteBuffer
 
     public readonly byte[] Array => _bytes ?? [];
 
-    public readonly int HeldBytes => _bytes?.Length ?? 0;
+    /// <summary>An array beyond the pool's sizes is new, so its unused pages take no memory.</summary>
+    public readonly int HeldBytes => Array.Length > ProtocolLimits.PooledBufferBytesMax ? Start + Length : Array.Length;
 
     public readonly ReadOnlySpan<byte> Span => _bytes.AsSpan(Start, Length);
 
@@ -29,7 +31,7 @@ internal struct ByteBuffer
             return;
         }
 
-        if (HeldBytes - Start - Length < bytes.Length)
+        if (Array.Length - Start - Length < bytes.Length)
         {
             var needed = checked(Length + bytes.Length);
             var larger = BufferPool.Rent<byte>(Math.Max(Math.Max(FirstBytes, needed), (int)Math.Min(2L * Length, System.Array.MaxLength)));

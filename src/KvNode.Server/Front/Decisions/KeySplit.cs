@@ -7,7 +7,10 @@ namespace KvNode.Server.Front;
 
 /// <summary>A command for the keys of one slot.</summary>
 /// <param name="Keys">The numbers of its keys among those of the whole command.</param>
-internal sealed record SlotPart(int Slot, byte[] Raw, List<int> Keys);
+internal sealed record SlotPart(int Slot, byte[] Raw, List<int> Keys)
+{
+    public long HeldBytes => FrontLimits.QueuedCommandBytes + Raw.Length + ((long)Keys.Count * sizeof(int));
+}
 
 /// <summary>Cuts a command such as MGET or DEL into one for each slot, and joins their replies.</summary>
 /// <remarks>A part has one slot and not one shard, so that no move can come between its keys.</remarks>

@@ -14,6 +14,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
 
     // Of the present attempt.
     private SpreadRule _rule = SpreadRule.Everything;
+    private long _pageBytes;
 
     private enum Outcome
     {
@@ -58,6 +59,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
             outcome = SnapshotRules.CoverOnce(needed, _parts.Select(static part => part.Served)) ? await MergeAsync() : Outcome.Changed;
         }
 
+        front.Exchange.Memory.Report(ref _pageBytes, 0);
         await EndAsync();
         return outcome;
     }
@@ -190,6 +192,8 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
             {
                 return Outcome.Changed;
             }
+
+            front.Exchange.Memory.Report(ref _pageBytes, page.Length);
 
             // After a change only the last key shows whether the page counts.
             if (firstChange is not null && page.Length > front.Session.Services.Options.OutputBufferBytesMax)

@@ -15,7 +15,8 @@ internal sealed class SplitCalls(FrontParts front)
         var parts = KeySplit.Cut(command.Spec, command.Args, front.Scope);
         var isWrite = command.Spec is WriteCommand;
         using var pipeline = PipelineOf(parts, isWrite, isLoose);
-        if (await TryRunAsync(pipeline, isLoose) && !(isWrite && TryAnswerFailure(pipeline)))
+        var hasRun = await (isWrite ? TryRunAsync(pipeline, isLoose) : TryReadAsync(pipeline, isLoose));
+        if (hasRun && !(isWrite && TryAnswerFailure(pipeline)))
         {
             var reply = front.Output.BeginOwn();
             KeySplit.Join(command.Spec, parts, [.. parts.Select((_, i) => pipeline.ReplyOf(i))], reply);
@@ -28,7 +29,7 @@ internal sealed class SplitCalls(FrontParts front)
     {
         var parts = commands.Select(command => KeySplit.Cut(command.Spec, command.Args, front.Scope)).ToArray();
         using var pipeline = PipelineOf(parts.SelectMany(static ofCommand => ofCommand), isWrite: false, isLoose);
-        if (!await TryRunAsync(pipeline, isLoose))
+        if (!await TryReadAsync(pipeline, isLoose))
         {
             return;
         }
@@ -54,6 +55,7 @@ internal sealed class SplitCalls(FrontParts front)
             var leadingReplies = ofSlot.Count() + 1 + (front.Caching.Length > 0 ? 1 : 0);
             var request = new Request { Slot = ofSlot.Key, IsWrite = true, IsLogged = true, IsLoose = true, LeadingReplies = leadingReplies };
             _ = pipeline.Add(request, Exec, [.. front.Caching, .. ChannelWords.MultiCommand, .. ofSlot.SelectMany(static part => part.Raw)]);
+            pipeline.MakerBytes += ofSlot.Sum(static part => part.HeldBytes);
         }
 
         await front.Forwarder.RunAsync(pipeline, emits: false);
@@ -71,9 +73,39 @@ internal sealed class SplitCalls(FrontParts front)
         {
             var request = new Request { Slot = part.Slot, IsWrite = isWrite, IsLogged = isWrite, IsLoose = isLoose, LeadingReplies = front.Caching.Length > 0 ? 1 : 0 };
             _ = pipeline.Add(request, part.Raw, front.Caching);
+            pipeline.MakerBytes += part.HeldBytes;
         }
 
         return pipeline;
+    }
+
+    /// <summary>Runs the parts of a read within the <see cref="PartRoom"/>.</summary>
+    /// <inheritdoc cref="TryRunAsync" path="/returns"/>
+    private async ValueTask<bool> TryReadAsync(Pipeline pipeline, bool isLoose)
+    {
+        var room = front.Fronts.PartRoom;
+        var hasRead = await (room.SharesOfNext is > 0 and var shares ? TryReadReservedAsync(pipeline, isLoose, shares) : TryRunAsync(pipeline, isLoose));
+        room.NoteReply(pipeline.ReplyBytes);
+        return hasRead;
+    }
+
+    private async ValueTask<bool> TryReadReservedAsync(Pipeline pipeline, bool isLoose, long shares)
+    {
+        // Other clients wait for this reservation, so the front must have nothing to send meanwhile to a client that may not read.
+        pipeline.CountIn(front.Exchange.Memory);
+        await front.Output.FlushAsync();
+        front.Messages.Hold();
+        var reservation = front.Fronts.PartRoom.TryReserveAsync(shares, front.Session.Connection.Gone);
+        try
+        {
+            _ = await front.Channels.WaitAsync(reservation);
+            return await TryRunAsync(pipeline, isLoose);
+        }
+        finally
+        {
+            _ = front.Fronts.PartRoom.ReleaseAsync(reservation, shares);
+            front.Messages.Release();
+        }
     }
 
     /// <returns>False after the client has got an error.</returns>
