@@ -52,7 +52,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         var table = SlotTable.Of(services.Store);
         var database = client.Queued.IsOpen ? client.Queued.Database : client.Info.Database;
         (stoppedBy, _unseenLeft) = (table!, 0);
-        if (table is null && !client.Info.IsAtBalancerPort && services.Stats.Forecast.DataPortClient is null)
+        if (table is null && client.Info is { IsAtBalancerPort: false, HasFront: false } && services.Stats.Forecast.DataPortClient is null)
         {
             (_forecast ??= new ForecastGate(services, client)).LookAtDataPort(spec, args, database);
         }

@@ -52,7 +52,7 @@ internal sealed class ObstacleSurvey(NodeCalls calls, ObstacleName[] accepted)
     private static bool IsSplit(Dictionary<string, string> feed, SpreadRule rule)
     {
         var database = feed["db"] == "0" ? 0 : 1;
-        return rule.SlotsOfPrefix(database, Unescape(feed["prefix"])).Only != rule.SlotOf(database, Unescape(feed["key"]));
+        return !rule.HaveOneSlot(database, Unescape(feed["key"]), Unescape(feed["prefix"]));
     }
 
     private ForecastReport? FindInCluster(string address)

@@ -18,15 +18,18 @@ public sealed class FrontSetupTests
         Assert.InRange(front.Count("cluster_crossslot_commands"), 4, 10);
     }
 
-    [Fact]
-    public void ExecReturnsNullAfterAWatchAtAShardThatIsDrained()
+    /// <summary>The last shard has the key <c>a</c>. Of two, the one that stays is no shard afterwards.</summary>
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void ExecReturnsNullAfterAWatchAtAShardThatIsDrained(int count)
     {
-        using var shards = new ShardSet(2);
+        using var shards = new ShardSet(count);
         var front = shards.Front(0);
         front.Expect("WATCH a", "+OK");
-        var drain = Tool.Run(Repository.NodeBinary, ["shards", "drain", $"127.0.0.1:{shards.Nodes[1].Port}"]);
+        var drain = Tool.Run(Repository.NodeBinary, ["shards", "drain", $"127.0.0.1:{shards.Nodes[^1].Port}"]);
         Assert.True(drain.ExitCode == 0, drain.Errors);
-        shards.Data(1).UntilMatch("GET a", "^-CLUSTERDOWN");
+        shards.Data(count - 1).UntilMatch("GET a", "^-CLUSTERDOWN");
         front.Expect("MULTI; SET a 1; EXEC; WATCH a; MULTI; INCR a; EXEC", "+OK +QUEUED nil* +OK +OK +QUEUED [:1]");
     }
 

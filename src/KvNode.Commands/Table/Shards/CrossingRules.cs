@@ -48,10 +48,10 @@ internal static class CrossingRules
     public static string? RefusalOfPrefix(CommandSpec spec, CommandArgs args, in KeyScope scope) =>
         spec.Routing.PrefixAt > 0 ? RefusalOfPrefix(spec.DisplayName, args[spec.Keys.First], args[spec.Routing.PrefixAt], scope) : null;
 
-    /// <summary>A feed sees only the shard of its stream. One slot must have the stream and all keys of the prefix, so that no move separates them.</summary>
-    /// <returns>Null: one slot has them all.</returns>
+    /// <summary>A feed sees only the shard of its stream.</summary>
+    /// <returns>Null: one slot has the stream and all keys of the prefix.</returns>
     public static string? RefusalOfPrefix(string command, ReadOnlySpan<byte> key, ReadOnlySpan<byte> prefix, in KeyScope scope) =>
-        scope.Rule.SlotsOfPrefix(scope.Database, prefix).Only == scope.SlotOf(key)
+        scope.Rule.HaveOneSlot(scope.Database, key, prefix)
             ? null
             : $"ERR '{command}' works only at a data port if other shards may have keys of the prefix; "
                 + "give the stream and the prefix one hash tag, or keep both out of spread-keys";

@@ -63,6 +63,9 @@ internal sealed class SpreadRule : IEquatable<SpreadRule>
         return _prefixes.Cover(prefix) ? hashed : hashed.Union(SlotSet.Anchor);
     }
 
+    /// <summary>All keys with the prefix have the slot of this key, so no move separates them.</summary>
+    public bool HaveOneSlot(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> prefix) => SlotsOfPrefix(database, prefix).Only == SlotOf(database, key);
+
     /// <summary>The slots in which a command finds keys without naming them, as KEYS and DBSIZE do.</summary>
     public SlotSet SlotsOf(CommandSpec spec, CommandArgs args, int database)
     {

@@ -25,9 +25,6 @@ internal sealed class FrontTransaction(FrontParts front)
 
     private bool HasWatch => _watching is not null || _isWatchLost || _transaction.HasWatch;
 
-    /// <summary>A removed shard knows no other one, so it answers this in place of MOVED.</summary>
-    private static ReadOnlySpan<byte> AbortedByRemovedShard => "-EXECABORT Transaction discarded because of: CLUSTERDOWN Hash slot not served"u8;
-
     private CallKeys Keys => _transaction.Keys;
 
     /// <summary>A command was refused. After MULTI, EXEC will run no other one.</summary>
@@ -245,7 +242,7 @@ internal sealed class FrontTransaction(FrontParts front)
             front.Exchange.Send(pipeline, 0, channel);
             channel.Flush();
             await front.Exchange.CollectAsync(pipeline, 0, 1, emits);
-            if (pipeline.ReplyOf(0).Span.StartsWith(AbortedByRemovedShard))
+            if (IsAbortedByRemovedShard(pipeline.ReplyOf(0).Span))
             {
                 pipeline[0].Fate = Fate.Refused;
             }
@@ -264,6 +261,9 @@ internal sealed class FrontTransaction(FrontParts front)
             front.Output.Reply(reply.Written);
         }
     }
+
+    /// <summary>A removed shard knows no owner of the watched slot, so it cannot answer MOVED.</summary>
+    private static bool IsAbortedByRemovedShard(ReadOnlySpan<byte> reply) => reply.StartsWith("-EXECABORT "u8) && reply.EndsWith("DOWN Hash slot not served\r\n"u8);
 
     /// <summary>A SELECT within the transaction has changed the session that ran it, and must change the client's own too.</summary>
     private void FollowSelect(Pipeline executed)
