@@ -8,8 +8,14 @@ namespace KvNode.Embedded.Tests;
 public sealed class RoleTests : IDisposable
 {
     private readonly Nodes _nodes = new();
+    private readonly ConcurrentQueue<string> _log = new();
 
-    public void Dispose() => _nodes.Dispose();
+    /// <summary>The runner shows the output of a test that has failed.</summary>
+    public void Dispose()
+    {
+        _nodes.Dispose();
+        TestContext.Current.TestOutputHelper?.WriteLine(string.Join('\n', _log));
+    }
 
     [Fact]
     public async Task EachChangeIsToldInOrderAlsoAfterAHandlerHasThrown()
@@ -56,6 +62,7 @@ public sealed class RoleTests : IDisposable
     public async Task ALeaderWhosePoolIsBlockedHandsOverAndEvictionGoesOn()
     {
         var options = _nodes.Options();
+        options.LoggerFactory = new LineLogger(_log.Enqueue);
         options.Flags["maxmemory"] = "2mb";
         options.Flags["maxmemory-policy"] = "allkeys-random";
         var leader = await _nodes.StartAsync(options);

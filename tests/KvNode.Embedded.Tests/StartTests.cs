@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using KvNode.Testing;
-using Microsoft.Extensions.Logging;
 using Xunit;
 using static KvNode.Embedded.Tests.Nodes;
 
@@ -232,25 +231,6 @@ public sealed class StartTests : IDisposable
             }
 
             throw new InvalidOperationException("the logger is broken");
-        }
-    }
-
-    private sealed class LineLogger(Action<string> take) : ILoggerFactory, ILogger
-    {
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            take(formatter(state, exception));
-
-        public void Dispose()
-        {
         }
     }
 }
