@@ -189,6 +189,15 @@ internal static class Limits
     /// <summary>The session of a publisher that is sent away reads commands for at most so long, while replies are outstanding.</summary>
     public const int PublisherDrainSeconds = 10;
 
+    /// <summary>The rest of a dismissed client's pipeline may begin for <c>--leader-wait</c>. So many seconds later the client is cut off.</summary>
+    public const int DismissalSeconds = 10;
+
+    /// <summary>After its last reply, a connection waits so long for the client to close its side.</summary>
+    public const int LingerMilliseconds = 5_000;
+
+    /// <summary>A node that stops waits only so long for that, because an idle client does not notice the end.</summary>
+    public const int StopLingerMilliseconds = 100;
+
     /// <summary>A stored key takes about so much more than the command that sets it.</summary>
     public const int StoredKeyBytes = 40;
 

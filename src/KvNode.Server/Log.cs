@@ -75,6 +75,12 @@ internal static partial class Log
     [LoggerMessage(1092, LogLevel.Information, "Listening for a load balancer's clients on {Address}")]
     public static partial void ListeningForBalancer(ILogger logger, string address);
 
+    [LoggerMessage(1093, LogLevel.Information, "The shard of this node is removed, so the balancer port {Address} closes its clients and refuses new ones")]
+    public static partial void BalancerPortClosed(ILogger logger, string address);
+
+    [LoggerMessage(1094, LogLevel.Error, "This node serves keys again, but cannot open its balancer port, and keeps trying: {Reason}")]
+    public static partial void BalancerPortNotOpened(ILogger logger, string reason);
+
     [LoggerMessage(3090, LogLevel.Warning,
         "The channels of this node's subscribers take more than {MiB} MiB. Until there are fewer, scripts count subscribers for every channel")]
     public static partial void ChannelsUnlisted(ILogger logger, int miB);

@@ -90,6 +90,15 @@ internal static class ShardLimits
     /// <summary>MEET waits up to so long for such a move while it runs without an obstacle.</summary>
     public const int ShardPlanMillisecondsMax = 3 * ShardChangeMilliseconds;
 
+    /// <summary>A drain waits so long after CLUSTER LEAVING. The default health checks of HAProxy and of the chart take 6 seconds.</summary>
+    public const int BalancerWaitSeconds = 10;
+
+    /// <summary>It waits so long after the option CLOSE, for the pipelines that have begun. A node finds its idle clients within a second.</summary>
+    public const int ClosingWaitSeconds = 3;
+
+    /// <summary>The nodes are ready again after so long, if their shard is not removed.</summary>
+    public const int LeavingNoticeSeconds = 70;
+
     /// <summary>REPLICATE asks so often that its shard be forgotten.</summary>
     public const int ShardReleaseTries = 100;
 

@@ -45,6 +45,30 @@ public sealed class BalancerTests : IDisposable
         RequireSuccess();
     }
 
+    /// <summary>The balancer has no health check, so it keeps choosing the nodes that have left.</summary>
+    [Fact]
+    public async Task IoredisCountsExactlyWhileShardsAreAddedAndDrained()
+    {
+        Libraries.RequireInstalled();
+        int[] ports = [Ports.Free(), Ports.Free(), Ports.Free()];
+        var nodes = Array.ConvertAll(
+            ports, port => Own(Nodes.Start(_directory.Sub($"{port}"), "--cluster-mode", "--balancer-addr", $"127.0.0.1:{port}", "--leader-wait", "60000")));
+        var addresses = Array.ConvertAll(nodes, static node => $"127.0.0.1:{node.Port}");
+        var targets = ports[..1];
+        Run("node", "resend.js", Own(new Balancer(() => Volatile.Read(ref targets))).Port);
+        await Libraries.WaitUntilReadyAsync([_programs[0].Process]);
+
+        _ = Tool.RunOk(Repository.NodeBinary, ["shards", "add", addresses[0], addresses[1], "--accept", "meet"], timeout: Nodes.Patience);
+        Volatile.Write(ref targets, ports[..2]);
+        _ = Tool.RunOk(Repository.NodeBinary, ["shards", "add", addresses[0], addresses[2], "--accept", "meet"], timeout: Nodes.Patience);
+        Volatile.Write(ref targets, ports);
+        _ = Tool.RunOk(Repository.NodeBinary, ["shards", "drain", .. addresses[1..]], timeout: Nodes.Patience);
+        using var admin = nodes[0].Connect();
+        Assert.Equal("+OK", admin.Text("SET", "over", "1"));
+        RequireSuccess();
+        Console.WriteLine(_programs[0].Process.OutputText);
+    }
+
     /// <summary>These programs demand each message and each job, which no library promises when its connection breaks. So the balancers of their
     /// failover leave out the node that dies. Their part for a single node runs on all three of another cluster.</summary>
     [Fact(Explicit = true)]

@@ -365,6 +365,8 @@ public sealed class EqualWorkTests : IDisposable
             // The client has read nothing.
         }
 
+        public void Dismiss(string reason) => CutOff(reason);
+
         public void CutOff(string reason)
         {
             // A random count can ask for a reply of any length.

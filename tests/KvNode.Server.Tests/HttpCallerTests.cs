@@ -34,7 +34,7 @@ public sealed class HttpCallerTests
         {
             caller.Add(Wire.Encode("SET"u8.ToArray(), "k"u8.ToArray(), "v"u8.ToArray()).Raw);
             var reply = caller.RunAsync(1).AsTask();
-            Assert.True(clients.Kill(caller.Client.Info.Id));
+            clients.ForEach(static session => session.Connection.CutOff("it holds too much memory"));
             try
             {
                 _ = await Assert.ThrowsAsync<IOException>(() => reply.WaitAsync(Patience));

@@ -163,7 +163,7 @@ public sealed class KeyTrackingTests : IDisposable
             }
         }
 
-        public void CutOff(string reason) => throw new NotSupportedException(reason);
+        public void Dismiss(string reason) => throw new NotSupportedException(reason);
 
         public void Expect(params string[] keys)
         {

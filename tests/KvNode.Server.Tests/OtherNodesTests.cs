@@ -153,7 +153,7 @@ public sealed class OtherNodesTests
         {
         }
 
-        public void CutOff(string reason)
+        public void Dismiss(string reason)
         {
         }
     }

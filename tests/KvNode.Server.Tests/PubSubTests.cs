@@ -278,7 +278,7 @@ public sealed class PubSubTests : IAsyncLifetime
             _deliveries += deliveries.Length;
         }
 
-        public void CutOff(string reason) => IsCutOff = true;
+        public void Dismiss(string reason) => IsCutOff = true;
 
         public void Dispose() => _released.Dispose();
     }

@@ -101,16 +101,32 @@ check_growth() {
     echo "no pod of shard 0 runs, so nothing is checked"
 }
 
-# New shards meet the others by themselves. One that was removed, and has kept its volumes, needs the command. Sets "waits".
+# meet_again shard: a removed shard meets the others by itself only when its pods start.
+meet_again() {
+    if in_shard "$1" ask_any CLUSTER INFO | grep -qx cluster_slots_assigned:0 && ((${#leaders[@]} > 1 || $1 == 1)); then
+        in_shard "$1" ask_any CLUSTER MEET "$(in_shard 0 host 0)" 4920 || true
+    fi
+}
+
+# An earlier upgrade may have failed after its drain. The pods of a removed shard are not ready, so Helm would wait for them in vain.
+keep_shards() {
+    local shard
+    read_layout || return 0
+    for ((shard = 1; shard < SHARDS; shard++)); do
+        if [ -z "${leaders[shard]:-}${down[shard]:-}" ] && in_shard "$shard" has_pod; then
+            meet_again "$shard"
+        fi
+    done
+}
+
+# New shards meet the others by themselves. Sets "waits".
 add_shards() {
     local shard empty=''
     read_layout || { waits="no pod of shard 0 shows the shards" && return; }
     for ((shard = 0; shard < SHARDS; shard++)); do
         if [ -z "${leaders[shard]:-}${down[shard]:-}" ]; then
             waits="shard $shard has not met the others yet. If it does not, the log of its leader says why"
-            if in_shard "$shard" ask_any CLUSTER INFO | grep -qx cluster_slots_assigned:0 && ((${#leaders[@]} > 1 || shard == 1)); then
-                in_shard "$shard" ask_any CLUSTER MEET "$(in_shard 0 host 0)" 4920 || true
-            fi
+            meet_again "$shard"
         elif [ "${counts[shard]:-}" = 0 ] && [[ $targets != *"${ids[shard]}"* ]]; then
             empty+=" $shard"
         fi
@@ -137,6 +153,7 @@ repeat() {
 
 [ "$WHEN" != before ] || [ "$SHARDS" = 1 ] || in_shard 1 has_pod || check_growth
 [ "$WHEN" != before ] || repeat remove_shards
+[ "$WHEN" != before ] || [ "$SHARDS" = 1 ] || keep_shards
 for ((number = 0; number < SHARDS; number++)); do
     # A new shard has no pods yet.
     if [ "$number" = 0 ] || in_shard "$number" has_pod; then

@@ -58,7 +58,7 @@ internal sealed class AnnouncedTopics(Channels channels, Subscriptions owner, by
             _heldBytes += message.Body.Length + CommandLimits.SubscriptionBytes;
             if (_heldBytes > CommandLimits.MessagesWaitingBytesMax)
             {
-                owner.Subscriber.CutOff("too many messages wait for its SUBSCRIBE");
+                owner.Subscriber.Dismiss("too many messages wait for its SUBSCRIBE");
                 break;
             }
 

@@ -70,7 +70,7 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
         var client = delivery.Subscription.Owner;
         if (delivery.PublishedMessage.IsLost)
         {
-            client.Subscriber.CutOff("too many messages wait for the subscribers of this node");
+            client.Subscriber.Dismiss("too many messages wait for the subscribers of this node");
             return;
         }
 

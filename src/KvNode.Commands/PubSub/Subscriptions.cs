@@ -27,8 +27,8 @@ internal interface ISubscriber
     {
     }
 
-    /// <summary>Ends the connection at once. Any thread.</summary>
-    void CutOff(string reason);
+    /// <summary>The client gets no further message. Its connection ends after the replies in flight. Any thread.</summary>
+    void Dismiss(string reason);
 }
 
 /// <summary>All that one client has subscribed to.</summary>

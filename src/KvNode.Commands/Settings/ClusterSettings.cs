@@ -240,7 +240,7 @@ internal sealed record ClusterSettings
         "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "aclfile", "io-threads", "meet", "announce", "balancer-addr", "sentinel-addr", "hang-up",
         "backup-to", "backup-every", "backup-keep-days", "backup-key-file", "backup-addressing",
         "flush-bridges", "flush-extents", "store-slack", "auto-compact", "disk-reserve", "scrub-interval", "scrub-share", "compression", "peer-compression",
-        "ts-num-threads",
+        "ts-num-threads", "rejoin", "http",
     ], ClusterSetting.Fixed);
 
     // PERSISTED: the order of the lines. Release 1.0.0 writes two of the rows among the idle settings.

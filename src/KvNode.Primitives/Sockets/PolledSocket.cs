@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using KvNode.Native;
@@ -22,6 +23,8 @@ public interface ISocketEvents
 /// call throws an <see cref="IOException"/>.</remarks>
 public sealed class PolledSocket
 {
+    private const int DroppedPieceBytes = 64 * 1024;
+
     private readonly Socket _socket;
     private readonly SafeSocketHandle _handle;
     private readonly Readiness _readable = new();
@@ -37,6 +40,7 @@ public sealed class PolledSocket
     private bool _hasProbed;
     private bool _wasFull;
     private volatile bool _isEnding;
+    private volatile bool _isLingering;
     private int _isClosed;
 
     /// <summary>Owns the socket from here on, and polls it on the first loop.</summary>
@@ -57,6 +61,9 @@ public sealed class PolledSocket
     public bool HasPeerEnded => _isEnding || (Platform.IsPortable && _piped is { HasPeerEnded: true });
 
     public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
+
+    /// <summary>An orderly end must go through <see cref="LingerAsync"/>. It turns false when the last byte of the other end is received.</summary>
+    public bool Lingers { get; set; }
 
     /// <summary>The last <see cref="TryReceive"/> may have left something, of which no event will tell.</summary>
     public bool HasMore { get; private set; }
@@ -149,6 +156,11 @@ public sealed class PolledSocket
 
         // Less than there was room for is all that there was: what comes later is told. The end was told already.
         HasMore = received >= 0 && (received == bytes.Length || _isEnding);
+        if (received == 0)
+        {
+            Lingers = false;
+        }
+
         return received;
     }
 
@@ -191,6 +203,30 @@ public sealed class PolledSocket
     {
         var sent = TrySend(bytes.Span);
         return sent == bytes.Length ? default : SendRestAsync(bytes[sent..], cancellation);
+    }
+
+    /// <summary>Sends nothing more, drops what arrives until the other end has finished too, and closes. Nobody else may receive or send any more.</summary>
+    /// <remarks>A closed socket answers unread or later bytes with a reset. The reset drops what is unsent, and many clients then drop what they
+    /// have not read. So a client that keeps sending would lose its last replies by a plain <see cref="Close"/>.</remarks>
+    /// <param name="patience">Ends the wait for the other end.</param>
+    public async Task LingerAsync(CancellationToken patience)
+    {
+        _isLingering = true;
+        try
+        {
+            await (_piped?.WhenSentAsync(patience) ?? Task.CompletedTask);
+            _socket.Shutdown(SocketShutdown.Send);
+            while (TryDropReceived() && !patience.IsCancellationRequested)
+            {
+                await (HasMore ? SocketLoop.LeaveAsync() : _readable.WaitAsync(patience));
+            }
+        }
+        catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException or OperationCanceledException)
+        {
+            // The connection is broken, or the other end takes too long.
+        }
+
+        Close();
     }
 
     /// <summary>Ends the connection at once. Any number of times.</summary>
@@ -242,6 +278,13 @@ public sealed class PolledSocket
         _piped?.Start();
     }
 
+    /// <returns>False: the other end has finished.</returns>
+    private bool TryDropReceived()
+    {
+        using var piece = MemoryPool<byte>.Shared.Rent(DroppedPieceBytes);
+        return TryReceive(piece.Memory.Span) != 0;
+    }
+
     private void ShutDown()
     {
         try
@@ -265,13 +308,14 @@ public sealed class PolledSocket
             _events?.OnWritable();
         }
 
-        if (isReadable && _events is null)
+        if (isReadable && (_events is null || _isLingering))
         {
             _readable.Set();
         }
-        else if (isReadable)
+
+        if (isReadable)
         {
-            _events!.OnReadable();
+            _events?.OnReadable();
         }
     }
 

@@ -28,6 +28,9 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     /// <summary>Null: no blocked command is in flight.</summary>
     public BlockedWait? Blocked { get; set; }
 
+    /// <summary>The client's last bytes have ended within a command, so its pipeline goes on.</summary>
+    public bool HasPartialCommand { get; set; }
+
     public LostChannels Lost => _lost ??= new LostChannels(session, this, messages);
 
     public ShardFailures Failures => field ??= new ShardFailures(fronts, session, own, this, output);
@@ -97,6 +100,18 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     }
 
     public void CloseAll(Func<ShardChannel, bool> isMeant) => Array.ForEach(Array.FindAll(_all, channel => channel != own && isMeant(channel)), Close);
+
+    /// <summary>The caller has no command in flight, and has given the client all earlier replies.</summary>
+    /// <param name="isIdle">All received commands have their replies. Otherwise the rest of the pipeline runs, if the dismissal allows that.</param>
+    /// <exception cref="FrontClosedException">The client is dismissed.</exception>
+    public void EndIfDismissed(bool isIdle = false)
+    {
+        fronts.Departure.DismissIfClosed(session);
+        if (session.Connection.IsOverdue || (session.Connection.IsDismissed && isIdle && !HasPartialCommand))
+        {
+            throw new FrontClosedException("it was dismissed");
+        }
+    }
 
     /// <summary>Sends the commands that were added to any channel.</summary>
     public void Flush()
@@ -173,9 +188,15 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
                 continue;
             }
 
-            if (arrival == Arrival.Closed && ((channel == own && !Failures.IsOwnSessionLost) || output.IsWithinReply || (channel.IsVital && !Lost.TryAdd(channel))))
+            if (arrival == Arrival.Closed)
             {
-                throw new FrontClosedException("its session has ended");
+                NoteClosed(channel);
+            }
+
+            if (Blocked is not null && session.Connection.IsDismissed && arrival == Arrival.Reply && !channel.IsWithinReply && BlockedReplies.IsNothing(channel.Current))
+            {
+                // The dismissal has ended the wait, and many workers would end by a timeout that they have not set.
+                throw new FrontClosedException("it was dismissed");
             }
 
             if (arrival != Arrival.Nothing)
@@ -184,7 +205,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
             }
 
             Blocked?.Look(channel, alarm);
-            if (session.Info.Ended.IsCancellationRequested)
+            if (session.Info.Ended.IsCancellationRequested && (!session.Connection.IsDismissed || Blocked is not null))
             {
                 channel.NoteClientEnded();
             }
@@ -223,16 +244,21 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     public async ValueTask PauseAsync(ShardChannel? awaited, bool isIdle = false)
     {
         var hasMore = PassMessages(awaited, isIdle);
-        if (_lost is { IsEmpty: false, IsPaused: false } && !output.IsWithinReply)
+        if (_lost is { IsEmpty: false, IsPaused: false } && !output.IsWithinReply && !session.Connection.IsDismissed)
         {
             // Its waits may take the alarm that was meant for the caller, who therefore looks again.
-            await _lost.ResumeAsync();
+            await _lost.ResumeOrDismissAsync();
             return;
         }
 
         if (output.HasUnflushed)
         {
             await output.FlushAsync();
+        }
+
+        if (isIdle)
+        {
+            EndIfDismissed(isIdle: true);
         }
 
         if (session.Connection.Output.Closed || (session.Connection.Gone.IsCancellationRequested && Blocked is not null && awaited != own))
@@ -284,7 +310,36 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
 
         // A shard ends a subscription of its own accord when the channel's slot has left.
         var isLost = arrival == Arrival.Closed ? isIdle || channel != own : arrival == Arrival.Reply && isIdle;
-        return isLost || channel.SetupError is not null ? throw new FrontClosedException("a session that it listens to has ended") : false;
+        if (isLost || channel.SetupError is not null)
+        {
+            session.Connection.Dismiss("a session that it listens to has ended");
+        }
+
+        return false;
+    }
+
+    /// <summary>The front has waited for a reply on this channel, which has closed.</summary>
+    /// <exception cref="FrontClosedException">The client cannot get that reply, nor an error in its place.</exception>
+    private void NoteClosed(ShardChannel channel)
+    {
+        if ((channel == own && !Failures.IsOwnSessionLost) || output.IsWithinReply)
+        {
+            throw new FrontClosedException("its session has ended");
+        }
+
+        if (!channel.IsVital || Lost.TryAdd(channel))
+        {
+            return;
+        }
+
+        if (channel.Purpose != Purpose.Commands)
+        {
+            throw new FrontClosedException("a session that it listens to has ended");
+        }
+
+        // Other shards may have writes of the same run.
+        channel.IsVital = false;
+        session.Connection.Dismiss("a session that knows its cached keys has ended");
     }
 
     private void Introduce(ShardChannel channel)

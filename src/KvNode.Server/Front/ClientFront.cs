@@ -66,6 +66,7 @@ internal sealed class ClientFront : IFront
         {
             await EndReadAsync(alarm);
             await serving;
+            await _fronts.Departure.WhenPortRefusesAsync();
             await _connection.Transport.Output.CompleteAsync();
         }
     }
@@ -110,7 +111,8 @@ internal sealed class ClientFront : IFront
             await front.Output.FlushAsync();
         }
 
-        if (front.Session.Connection.IsEnding)
+        front.Channels.EndIfDismissed(isIdle: true);
+        if (front.Session.Connection is { IsEnding: true, FinishesForFront: false })
         {
             throw new FrontClosedException("its session has ended");
         }

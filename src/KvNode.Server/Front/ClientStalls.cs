@@ -14,7 +14,10 @@ internal sealed class ClientStalls(Session session)
     public TimeSpan PresentWait => TimeSpan.FromMilliseconds(Environment.TickCount64 - _waitBeganMs);
 
     /// <summary>The client has closed, and one wait since its last pause was long.</summary>
-    public bool HasGivenUp => HasStalled && (session.Info.Ended.IsCancellationRequested || session.Connection.Socket?.HasPeerEndedByNow() == true);
+    public bool HasGivenUp => HasStalled && (HasEnded || session.Connection.Socket?.HasPeerEndedByNow() == true);
+
+    // A dismissed client still waits for its replies.
+    private bool HasEnded => session.Info.Ended.IsCancellationRequested && !session.Connection.IsDismissed;
 
     private bool HasStalled => _hasStalled || PresentWait.TotalMilliseconds > FrontLimits.StallMilliseconds;
 

@@ -12,6 +12,7 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
     {
         Patience? patience = null;
         var triedEnd = 0;
+        var sentEnd = 0;
         for (var next = 0; FindChannelLacking(pipeline, ref next) is { } shard;)
         {
             _ = await channels.OpenAsync(shard);
@@ -31,6 +32,13 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
             }
 
             var end = first + RunRules.PlanRun(pipeline.Requests[first..], fronts.Routes.OwnerOf);
+            if (emits && first >= sentEnd)
+            {
+                // No request from here on has left, so the client can safely send them all again.
+                channels.EndIfDismissed();
+            }
+
+            sentEnd = Math.Max(sentEnd, end);
             await exchange.SendAsync(pipeline, first, end);
             if (channels.Blocked is not null)
             {
@@ -162,7 +170,7 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
 
         while (hasOtherShards && pause.Holds(hasWrites))
         {
-            _ = await channels.WaitAsync(pause.WaitAsync(hasWrites, session.Connection.Gone).AsTask());
+            _ = await channels.WaitAsync(pause.WaitAsync(hasWrites, session.Info.Ended).AsTask());
         }
     }
 }

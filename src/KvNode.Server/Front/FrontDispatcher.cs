@@ -56,10 +56,12 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             _pipeline.Dispose();
             if (_doubtful is not null)
             {
+                front.Channels.EndIfDismissed();
                 await _gate.CatchUpAsync();
             }
             else if (_alone is { } command)
             {
+                front.Channels.EndIfDismissed();
                 await RunAloneAsync(command);
                 if (front.Session.Connection.ClosesAfterReply && !front.Channels.Failures.IsOwnSessionLost)
                 {
@@ -71,6 +73,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             if (step != Step.Drain)
             {
                 _received = default;
+                front.Channels.HasPartialCommand = _parser.BufferedBytes > 0;
                 return step == Step.NeedMore;
             }
 

@@ -8,6 +8,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Server.Front;
 
 /// <summary>The front must end its client's connection. The replies so far still leave.</summary>
+/// <remarks>Later replies are lost. So code that may run while a write is in flight calls <see cref="Sessions.ClientConnection.Dismiss"/> instead.</remarks>
 internal sealed class FrontClosedException(string reason) : IOException(reason);
 
 /// <summary>The way from a front to its client. The front waits for a slow client, and so holds up only the channels of that client.</summary>

@@ -18,7 +18,7 @@ internal sealed class Fronts : IFronts, IDisposable
     private int _secondsSinceMark;
     private ulong _markedIndex;
 
-    public Fronts(SessionServices services, ClientList clients, ILogger log, int electionMs, CallShard call)
+    public Fronts(SessionServices services, ClientList clients, ILogger log, int electionMs, CallShard call, Func<bool, Task> setPortOpen)
     {
         _silentBeatsMax = FrontLimits.SilentBeatsFor(electionMs);
         _missed = new MissedMessages(services);
@@ -33,6 +33,7 @@ internal sealed class Fronts : IFronts, IDisposable
         Users = new OtherUsers(this);
         Counts = new OtherCounts(this);
         PartRoom = new PartRoom(clients, Patience);
+        Departure = new Departure(services, clients, setPortOpen);
         services.Node.ClusterPause?.OrderOtherShards = milliseconds => ShardPauses.OrderAsync(this, milliseconds);
     }
 
@@ -58,6 +59,8 @@ internal sealed class Fronts : IFronts, IDisposable
     public OtherCounts Counts { get; }
 
     public PartRoom PartRoom { get; }
+
+    public Departure Departure { get; }
 
     /// <summary>See <see cref="FrontLimits.ProbedListingsMax"/>. It has no wait handle, and a client may release it after the node's end.</summary>
     public SemaphoreSlim ProbedListings { get; } = new(FrontLimits.ProbedListingsMax);
@@ -110,6 +113,7 @@ internal sealed class Fronts : IFronts, IDisposable
     /// <summary>Once a second.</summary>
     public void Poll()
     {
+        Departure.Poll();
         _ = Routes.CheckLayout();
         Links.Poll();
         Outages.Poll();

@@ -54,6 +54,19 @@ internal sealed class LostChannels(Session session, ClientChannels channels, Mes
         IsPaused = wasPaused;
     }
 
+    /// <summary>For a wait of the front, during which writes may be in flight.</summary>
+    public async ValueTask ResumeOrDismissAsync()
+    {
+        try
+        {
+            await ResumeAsync();
+        }
+        catch (FrontClosedException e)
+        {
+            session.Connection.Dismiss(e.Message);
+        }
+    }
+
     /// <summary>Without BCAST, the client's next command at that shard opens the channel.</summary>
     private async ValueTask ResumeTrackingAsync(ulong shard)
     {

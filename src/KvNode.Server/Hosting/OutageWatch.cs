@@ -34,7 +34,7 @@ internal sealed class OutageWatch(ClientList clients, Channels channels, int lea
         // Once only: a client that comes back knows no other node.
         if (_secondsBehind == Limits.CutOffSeconds)
         {
-            clients.SendAway(static client => !client.IsSubscriber, awaitsPops: !status.IsRemoved);
+            clients.SendAway("the other members go on without this node", static client => !client.IsSubscriber, awaitsPops: !status.IsRemoved);
         }
     }
 }

@@ -128,7 +128,8 @@ internal sealed class ServingNode : Node
         if (Parts.Options.IsClusterMode)
         {
             _fronts = new Fronts(
-                services, Parts.Clients, Parts.Logger, Parts.Options.ElectionMs, (shard, address, stop) => TransferFeatures.CallFrontAsync(Control, shard, address, stop));
+                services, Parts.Clients, Parts.Logger, Parts.Options.ElectionMs, (shard, address, stop) => TransferFeatures.CallFrontAsync(Control, shard, address, stop),
+                Parts.Listeners.SetBalancerOpenAsync);
             TransferFeatures.AcceptFronts(Control, _fronts.ServeLinkAsync);
         }
 

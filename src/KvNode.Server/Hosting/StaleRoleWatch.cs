@@ -27,7 +27,8 @@ internal sealed class StaleRoleWatch(ClientList clients)
         if (status.Role == RaftRole.Leader && Environment.TickCount64 - Volatile.Read(ref _changedAtMs) >= GraceMs
             && status.Members.Any(static member => member.Role is null))
         {
-            clients.SendAway(static client => client.Info.WasToldFollower && client.Info.LibraryName.StartsWith(Library, StringComparison.Ordinal));
+            clients.SendAway(
+                "it takes this node for a replica", static client => client.Info.WasToldFollower && client.Info.LibraryName.StartsWith(Library, StringComparison.Ordinal));
         }
     }
 }

@@ -66,6 +66,15 @@ internal sealed class ConnectionServer
         await _allClosed.Task.WaitAsync(Limits.AbortPatience, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
+    /// <summary>Accepts nobody any more. The open connections stay.</summary>
+    public async Task UnbindAsync()
+    {
+        foreach (var listener in _listeners)
+        {
+            await listener.UnbindAsync();
+        }
+    }
+
     private async Task BindAsync(EndPoint[] endPoints, SocketTransport transport)
     {
         try
@@ -91,14 +100,6 @@ internal sealed class ConnectionServer
         catch (AddressInUseException e)
         {
             throw new IOException($"{endPoint} is in use", e);
-        }
-    }
-
-    private async Task UnbindAsync()
-    {
-        foreach (var listener in _listeners)
-        {
-            await listener.UnbindAsync();
         }
     }
 

@@ -145,6 +145,9 @@ internal sealed class Listener : IAsyncDisposable
         await stopping;
     }
 
+    /// <inheritdoc cref="ConnectionServer.UnbindAsync"/>
+    public Task UnbindAsync() => _server.UnbindAsync();
+
     public async ValueTask DisposeAsync() => await StopAsync();
 
     private static async Task<Listener> ListenAsync(

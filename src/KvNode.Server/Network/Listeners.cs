@@ -20,6 +20,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
     private SessionServices? _sentinelServices;
     private RespConnection? _connections;
     private Listener? _listener;
+    private BalancerPort? _balancer;
     private Task? _stopping;
 
     /// <summary>Clients of the first port are served while the others open.</summary>
@@ -40,20 +41,20 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
 
         foreach (var plain in options.PlainAddresses)
         {
-            var address = await StartBesideAsync(plain, services, tls: null);
-            Log.ListeningWithoutTls(log, address);
+            var listener = await StartBesideAsync(plain, services, tls: null);
+            Log.ListeningWithoutTls(log, listener.Address);
         }
 
         if (options.Balancer is { } balancer)
         {
-            var address = await StartBesideAsync(balancer, services with { IsBalancerPort = true }, tls);
-            Log.ListeningForBalancer(log, address);
+            _balancer = new BalancerPort(() => StartBesideAsync(balancer, services with { IsBalancerPort = true }, tls), log);
+            await _balancer.StartAsync();
         }
 
         if (options.Sentinel.Listen is { } sentinel)
         {
             _sentinelServices = services.ForSentinelPort();
-            var address = await StartBesideAsync(sentinel, _sentinelServices, tls);
+            var address = (await StartBesideAsync(sentinel, _sentinelServices, tls)).Address;
             services.Node.Addresses!.OwnSentinel = options.Sentinel.AddressFor(options, ClusterCommands.Split(address).Port);
             Log.ListeningForSentinel(log, address);
         }
@@ -82,13 +83,15 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
     /// <summary>Gives the carried connections to the listeners of the next node, which have started.</summary>
     public void PassOn(Listeners next, Task knowsUsers) => _connections?.Carried.PassTo(next._connections!, knowsUsers);
 
+    /// <inheritdoc cref="BalancerPort.SetOpenAsync"/>
+    public Task SetBalancerOpenAsync(bool isOpen) => Started.IsCompleted && _balancer is { } balancer ? balancer.SetOpenAsync(isOpen) : Task.CompletedTask;
+
     public Task StopAsync() => _stopping ??= StopAllAsync();
 
-    /// <returns>The real address.</returns>
-    private async Task<string> StartBesideAsync(ListenAddress address, SessionServices services, TlsConnections? tls)
+    private async Task<Listener> StartBesideAsync(ListenAddress address, SessionServices services, TlsConnections? tls)
     {
         _besides.Add(await _listener!.StartBesideAsync(address, new RespConnection(services, clients, log, peers: null), tls));
-        return _besides[^1].Address;
+        return _besides[^1];
     }
 
     private TlsConnections? TlsOf(TlsMaterial? material, IPeerAcceptor? peers, bool servesPeers)
@@ -133,6 +136,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
 
     private async Task StopAllAsync()
     {
+        await (_balancer?.StopAsync() ?? Task.CompletedTask);
         foreach (var web in _webs)
         {
             clients.StopAll();

@@ -61,6 +61,11 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
                 await AwaitLastRepliesAsync();
             }
 
+            if (!_socket.IsClosed)
+            {
+                await LingerAsync();
+            }
+
             await _receiving;
             _closed.Dispose();
             await base.DisposeAsync();
@@ -81,6 +86,16 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
         await using var patience = new Timer(
             NodeWork.Guard(static socket => ((PolledSocket)socket!).Close()), _socket, Limits.StreamLagMillisecondsMax, Timeout.Infinite);
         await _output.Ended;
+    }
+
+    /// <summary>Waits for the client's close. The wait ends early when the node stops, or when new connections need the room.</summary>
+    private async Task LingerAsync()
+    {
+        using var time = new CancellationTokenSource(Limits.LingerMilliseconds);
+        using var stay = _room.PendingConnections.Enter(time);
+        var stopping = Features.Get<ListenerStop>()?.Token ?? default;
+        await using var hurry = stopping.UnsafeRegister(static time => ((CancellationTokenSource)time!).CancelAfter(Limits.StopLingerMilliseconds), time);
+        await _socket.LingerAsync(time.Token);
     }
 
     private async Task TellEndAsync()

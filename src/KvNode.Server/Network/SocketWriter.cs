@@ -25,7 +25,7 @@ internal sealed class SocketWriter(PolledSocket socket, bool sendsOnLoop, Action
     private bool _isCompleted;
     private bool _isBroken;
 
-    /// <summary>Completes when the writer is completed, all is sent or dropped, and the socket is closed.</summary>
+    /// <summary>Completes when the writer is completed, and all is sent or dropped. The socket is closed then, unless it lingers.</summary>
     public Task Ended => _ended.Task;
 
     /// <summary>The client does not take what is sent. Any thread.</summary>
@@ -190,7 +190,11 @@ internal sealed class SocketWriter(PolledSocket socket, bool sendsOnLoop, Action
         {
             // The close ends a pending flush, through OnWritable.
             _unsent.DropDue();
-            socket.Close();
+            if (_isBroken || !socket.Lingers)
+            {
+                socket.Close();
+            }
+
             _ = _isCompleted && _ended.TrySetResult();
         }
     }

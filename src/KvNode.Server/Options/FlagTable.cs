@@ -313,7 +313,9 @@ internal sealed class FlagTable
         var join = Add<string[]>("--join", "HOST:PORT,...", "",
             "The same list on all nodes, which form one cluster. Or any one member, or `wait` to be added by one. Without it, an empty directory bootstraps a new cluster.",
             ValueParsers.JoinTargets, static (options, value) => options with { Join = value is [var one] ? one : null, JoinList = value is [_, _, ..] ? value : [] });
-        AddSwitch("--rejoin", "false", "A node that starts as a removed member joins as a new one. It keeps its former files until it is back in that cluster.",
+        AddSwitch("--rejoin", "false",
+            "A node that starts as a removed member joins as a new one. It keeps its former files until it is back in that cluster. "
+            + "A drained shard that starts with a list in `--meet` meets the others again.",
             static (options, value) => options with { Rejoins = value });
         _ = Add<string[]>("--meet", "HOST:PORT,...", "",
             "One node of each shard, the same list on all nodes. An empty cluster serves no keys until it has met them, which it does by itself. "

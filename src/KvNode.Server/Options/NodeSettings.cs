@@ -51,6 +51,8 @@ internal static class NodeSettings
         Setting("durability", Name(options.Durability)),
         Setting("advertise", options.Advertise),
         Setting("meet", options.Meet),
+        Setting("rejoin", options.Rejoins ? "yes" : "no"),
+        Setting("http", options.Http?.ToString() ?? ""),
         Setting("announce", options.Announce),
         Setting("balancer-addr", options.Balancer?.ToString() ?? ""),
         Setting("sentinel-addr", options.Sentinel.Listen?.ToString() ?? ""),

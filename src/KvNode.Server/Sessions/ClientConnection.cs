@@ -8,6 +8,7 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvNode.Server.Sessions;
 
@@ -20,11 +21,15 @@ internal sealed class ClientConnection : IDisposable
     private readonly SessionServices _services;
     private readonly CancellationTokenSource _gone = new();
 
-    // Set when the client has ended its sending, too. It still gets replies, but nothing waits for it any more.
+    // Set when the client has ended its sending or is dismissed, too. It still gets replies, but nothing waits for it any more.
     private readonly CancellationTokenSource _ended;
     private volatile bool _stopping;
     private volatile bool _hasPausedWrite;
     private bool _isPublisherSentAway;
+    private bool _isDismissed;
+    private volatile bool _isDismissalUrgent;
+    private long _finishesUntilMs = long.MaxValue;
+    private Timer? _dismissalTimer;
     private long _endedAtMs = long.MaxValue;
     private long _promisedFileBytes;
     private SlowRead? _slowRead;
@@ -43,7 +48,7 @@ internal sealed class ClientConnection : IDisposable
         Output = new SessionOutput(transport.Output, services.Stats, services.Options.OutputBufferBytesMax, reason =>
         {
             abort(reason);
-            Leave();
+            Cancel(_gone);
         })
         {
             Settings = services.Options,
@@ -71,6 +76,8 @@ internal sealed class ClientConnection : IDisposable
 
     public RequestTimer Timer { get; }
 
+    public ILogger Logger { get; init; } = NullLogger.Instance;
+
     /// <summary>Null: the connection is in memory.</summary>
     public PolledSocket? Socket { get; init; }
 
@@ -97,8 +104,24 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>Set when nobody takes the replies any more.</summary>
     public CancellationToken Gone => _gone.Token;
 
-    /// <summary>It was stopped or cut off.</summary>
-    public bool IsEnding => _stopping || Output.Closed;
+    /// <summary>It was stopped, dismissed or cut off.</summary>
+    public bool IsEnding => _stopping || IsDismissed || Output.Closed;
+
+    /// <summary>See <see cref="Dismiss"/>. Any thread.</summary>
+    public bool IsDismissed => Volatile.Read(ref _isDismissed);
+
+    /// <summary>The client is dismissed, and no further command of its pipeline may begin.</summary>
+    public bool IsOverdue => IsDismissed && (_isDismissalUrgent || Environment.TickCount64 > Volatile.Read(ref _finishesUntilMs));
+
+    /// <summary>The commands that have not begun get no reply. A front or an HTTP request counts on a reply to each command that it has handed over, so
+    /// its session answers these.</summary>
+    public bool DropsCommands => IsOverdue && Channel is null && !IsOverHttp;
+
+    /// <summary>The client is dismissed, and this session goes on until the client's front has all replies and closes its channel.</summary>
+    public bool FinishesForFront => IsOnlyDismissed && Channel is { IsOwn: true };
+
+    /// <summary>The session has run all that it has received, and must read no more. A command that has arrived in part shows that a pipeline goes on.</summary>
+    public bool EndsInput => IsEnding && !FinishesForFront && !(IsOnlyDismissed && !IsOverdue && Info.QueryBufferBytes > 0);
 
     /// <summary>The connection is about to end, because this node could not publish a message. Further messages get 0 at once.</summary>
     public bool IsPublisherSentAway => Volatile.Read(ref _isPublisherSentAway);
@@ -134,9 +157,12 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>So much waits for the log that the next command must wait.</summary>
     public bool IsOverloaded => _services.Proposer.IsOverloaded(Parser.BufferedBytes);
 
+    private bool IsOnlyDismissed => IsDismissed && !_stopping && !Output.Closed;
+
     public void Dispose()
     {
         ReleaseReplyRoom();
+        _dismissalTimer?.Dispose();
         _slowRead?.Release();
         Channel?.Dispose();
         Parser.Dispose();
@@ -313,7 +339,7 @@ internal sealed class ClientConnection : IDisposable
             return false;
         }
 
-        return _stopping || Socket is null || IsFurtherChannel || sinceEndedMs > Limits.HalfClosedReadMillisecondsMax || Socket.ProbeForClose();
+        return _stopping || IsDismissed || Socket is null || IsFurtherChannel || sinceEndedMs > Limits.HalfClosedReadMillisecondsMax || Socket.ProbeForClose();
     }
 
     public void CloseAfterReply() => ClosesAfterReply = true;
@@ -323,10 +349,36 @@ internal sealed class ClientConnection : IDisposable
     {
         _stopping = true;
         Input.CancelPendingRead();
-        Leave();
+        Cancel(_gone);
     }
 
-    /// <summary>Ends the connection at once: the client has gone past a limit. Any thread.</summary>
+    /// <summary>Answers the commands that the client has sent so far, and then closes. Any thread; the caller may hold a lock.</summary>
+    /// <remarks>Libraries such as ioredis send each unanswered command again on their next connection. So an INCR would count twice if the node closed
+    /// between its commit and its reply. Others, such as go-redis, repeat a whole pipeline that lacks a reply, so the present one is finished.
+    /// A blocked command that has taken nothing ends without a reply, and can safely be sent again.</remarks>
+    /// <param name="isUrgent">No further command begins. Only those in flight get their replies.</param>
+    public void Dismiss(string reason, bool isUrgent = false)
+    {
+        if (isUrgent)
+        {
+            _isDismissalUrgent = true;
+        }
+
+        if (Interlocked.Exchange(ref _isDismissed, true))
+        {
+            return;
+        }
+
+        Volatile.Write(ref _finishesUntilMs, Environment.TickCount64 + (long)_services.Options.HandOverWait.TotalMilliseconds);
+        Log.ClientClosed(Logger, Info.RemoteAddress, reason);
+        var patience = _services.Options.HandOverWait + TimeSpan.FromSeconds(Limits.DismissalSeconds);
+        _dismissalTimer = new Timer(NodeWork.Guard(_ => CutOff("its last replies take too long")), state: null, patience, Timeout.InfiniteTimeSpan);
+        Cancel(_ended);
+        NodeWork.Queue(static input => input.CancelPendingRead(), Input);
+    }
+
+    /// <summary>Ends the connection at once, and drops the replies in flight. This is for a client that does not read, takes too much memory, or cannot
+    /// get its next reply. Any other one gets <see cref="Dismiss"/>. Any thread.</summary>
     public void CutOff(string reason) => Output.Abort(reason);
 
     /// <inheritdoc cref="IReplySink.HangUp"/>
@@ -371,11 +423,11 @@ internal sealed class ClientConnection : IDisposable
     }
 
     // Any thread. It does not run the code that waits: the caller may hold a lock.
-    private void Leave()
+    private static void Cancel(CancellationTokenSource source)
     {
         try
         {
-            _ = _gone.CancelAsync();
+            _ = source.CancelAsync();
         }
         catch (ObjectDisposedException)
         {

@@ -87,15 +87,15 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
 
     public void Remove(Session session) => _ = Take(session.Info.Id);
 
-    /// <summary>Null: there is none of this number, it is cut off, or it must hear of no keys.</summary>
-    public ClientState? Find(long id) => _sessions.GetValueOrDefault(id) is { Connection.Output.Closed: false, Info.IsAtSentinelPort: false } session ? session.Client : null;
+    /// <summary>Null: there is none of this number, its connection ends, or it must hear of no keys.</summary>
+    public ClientState? Find(long id) => _sessions.GetValueOrDefault(id) is { Connection.IsEnding: false, Info.IsAtSentinelPort: false } session ? session.Client : null;
 
-    /// <summary>Ends a connection at once. Its session ends later, but the next command neither lists nor counts it.</summary>
+    /// <summary>Ends a connection. Its session ends later, but the next command neither lists nor counts it.</summary>
     /// <returns>False when there is none of this number.</returns>
     public bool Kill(long id)
     {
         var session = Take(id);
-        session?.Connection.CutOff("CLIENT KILL");
+        session?.Kill("CLIENT KILL");
         return session is not null;
     }
 
@@ -134,7 +134,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         {
             if (session.Client.IsSubscriber && (includesSentinelPort || !session.Info.IsAtSentinelPort))
             {
-                session.Connection.CutOff(reason);
+                session.Connection.Dismiss(reason);
             }
         }
     }
@@ -146,7 +146,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         {
             if (session.Client.IsTracking)
             {
-                session.Connection.CutOff("this node cannot tell it of changed keys");
+                session.Connection.Dismiss("this node cannot tell it of changed keys");
             }
         }
     }
@@ -179,13 +179,13 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
 
     /// <summary>Ends some sessions, after the replies that they are owed.</summary>
     /// <param name="awaitsPops">A client first gets the outcome of its pop in flight. False: this node will never learn it.</param>
-    public void SendAway(Func<ClientState, bool> isMeant, bool awaitsPops = true)
+    public void SendAway(string reason, Func<ClientState, bool> isMeant, bool awaitsPops = true)
     {
         foreach (var (_, session) in _sessions)
         {
             if (isMeant(session.Client) && !(awaitsPops && session.Blocked.TryCloseAfterPop()))
             {
-                session.Connection.Stop();
+                session.Connection.Dismiss(reason);
             }
         }
     }
@@ -226,10 +226,10 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         var now = Environment.TickCount64;
         foreach (var (_, session) in _sessions)
         {
-            if (session.IdleMs(now) > idleMs)
+            if (session.IdleMs(now) > idleMs && !session.Connection.IsDismissed)
             {
                 Interlocked.Increment(ref stats.ClientsClosedIdle);
-                session.Connection.CutOff("idle");
+                session.Kill("idle");
             }
         }
     }

@@ -69,6 +69,9 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     /// <inheritdoc cref="ClientConnection.Channel"/>
     public SessionChannel? Channel => _connection.Channel;
 
+    /// <inheritdoc cref="ClientConnection.FinishesForFront"/>
+    public bool FinishesForFront => _connection.FinishesForFront;
+
     public bool WantsReplies => _replyMode == ReplyMode.On;
 
     public Subscriptions Subscriptions => Info.Subscriptions ??=
@@ -165,7 +168,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
             // An anonymous client may be about to send AUTH.
             if (!login.IsAnonymous || IsSubscriber || IsTracking || Info.IsMonitor)
             {
-                CutOff("it logged in before this node knew the cluster's present passwords");
+                _connection.CutOff("it logged in before this node knew the cluster's present passwords");
             }
 
             Become(User.Nobody);
@@ -182,22 +185,27 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
             BarIfForbidden();
             _hasOtherRights = true;
             _connection.Input.CancelPendingRead();
-            EndForbiddenWait();
         }
     }
 
-    /// <summary>A deleted user's connection ends at once when it waits: otherwise it would take the next element. So does a barred one. Any thread.</summary>
+    /// <summary>A deleted user's connection ends when it begins to wait: otherwise it would take the next element.</summary>
     public void EndForbiddenWait()
     {
-        if ((Login.IsDeleted || _isBarred) && Info.Wait is not null)
+        if (Login.IsDeleted)
         {
-            CutOff(Login.IsDeleted ? "its user was deleted" : "its user has lost the right to what it listens to");
-            _connection.Stop();
+            BarIfForbidden();
         }
     }
 
-    /// <summary>The connection must end: its user is gone, or may not listen to all that it listens to.</summary>
-    public bool HasLostRights() => _hasOtherRights && !KeepsRights();
+    /// <summary>After a pass, which may have subscribed by the rights from before a <see cref="NoteChange"/>.</summary>
+    public void CheckChangedRights()
+    {
+        if (_hasOtherRights)
+        {
+            _hasOtherRights = false;
+            BarIfForbidden();
+        }
+    }
 
     /// <summary>The bytes of a command as they go into the log, or among the reads of a transaction.</summary>
     /// <returns>Null: as the client sent it.</returns>
@@ -230,7 +238,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
     public void CloseAfterReply() => _connection.CloseAfterReply();
 
-    public void CutOff(string reason) => _connection.CutOff(reason);
+    public void Dismiss(string reason) => _connection.Dismiss(reason);
 
     public void HandOver(Func<IHandedConnection, Task> serve)
     {
@@ -276,7 +284,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
     public void Push(ReadOnlySpan<Delivery> deliveries)
     {
-        if (!_isBarred)
+        // A dismissed subscriber may have missed a message, and must not get the ones after that gap.
+        if (!_connection.IsDismissed)
         {
             _connection.Replies.Push(deliveries, Protocol, withPositions: Channel?.Link is not null);
         }
@@ -284,7 +293,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
     public void Push(ReadOnlySpan<byte> message)
     {
-        if (!_isBarred)
+        // Another node's front would resume its subscriptions from a position after the gap.
+        if (!_isBarred && !(_connection.IsDismissed && Channel?.Link is not null))
         {
             _connection.Replies.Push(message);
         }
@@ -441,18 +451,12 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         Info.User = User.Name;
     }
 
-    private bool KeepsRights()
-    {
-        _hasOtherRights = false;
-        BarIfForbidden();
-        return !_isBarred;
-    }
-
     private void BarIfForbidden()
     {
         if (!MayListen())
         {
             _isBarred = true;
+            _connection.Dismiss(Login.IsDeleted ? "its user was deleted" : "its user has lost the right to what it listens to", isUrgent: true);
         }
     }
 

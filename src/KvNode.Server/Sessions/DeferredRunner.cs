@@ -239,7 +239,8 @@ internal sealed class DeferredRunner(
         // Redis never refuses SUBSCRIBE, and some clients do not try again after an error: they would hear nothing for ever.
         if (local.IsAfterWrites && await reader.BarrierAsync(reader.Level) is { Outcome.Status: ProposalStatus.Behind })
         {
-            connection.CutOff("this node catches up, and would send old messages");
+            connection.Dismiss("this node catches up, and would send old messages");
+            connection.CloseAfterReply();
             return;
         }
 

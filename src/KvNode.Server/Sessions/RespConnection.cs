@@ -59,7 +59,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         try
         {
             session.Client.Resume(earlier);
-            isPeer = earlier is null && (peers is not null || RefusesPeers) && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
+            isPeer = earlier is null && (peers is not null || RefusesPeers) && await BeginsAsPeerAsync(connection.Transport.Input, session.Connection);
             if (!isPeer)
             {
                 if (earlier is null && services.Options.LogsInByCertificate && !services.IsSentinelPort
@@ -69,12 +69,14 @@ internal sealed class RespConnection(SessionServices services, ClientList client
                 }
 
                 AllowBacklog(session);
+                session.Connection.Socket?.Lingers = true;
                 await (front?.RunAsync(session) ?? session.RunAsync());
             }
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or SocketException)
         {
             // Gone without a goodbye, or cut off: ordinary in a client's life.
+            Log.ClientClosed(log, session.Info.RemoteAddress, e.Message);
         }
         catch (Exception e)
         {
@@ -99,6 +101,19 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         {
             await (await Carried.CarryAsync(connection)).ServeAsync(connection, session.Client);
         }
+    }
+
+    /// <summary>Waits for the first bytes. A dismissal ends the wait, also before a front, whose session has another input.</summary>
+    private static async ValueTask<bool> BeginsAsPeerAsync(PipeReader input, ClientConnection client)
+    {
+        await using var ended = client.Channel is null ? default : client.Info.Ended.Register(() =>
+        {
+            if (client.IsDismissed)
+            {
+                input.CancelPendingRead();
+            }
+        });
+        return await PeerSniffer.IsPeerAsync(input, CancellationToken.None);
     }
 
     /// <summary>Protected mode depends on the cluster's password, which this node does not know yet.</summary>
@@ -224,6 +239,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             connection.Abort(new ConnectionAbortedException(reason));
         }, connection.ConnectionClosed)
         {
+            Logger = log,
             Socket = connection.Features.Get<PolledSocket>(),
             Backlog = connection.Features.Get<IBackloggedInput>(),
             Channel = channel,

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.IO.Pipelines;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 using KvNode.Server.Execution;
 using KvNode.Sockets;
 
@@ -130,6 +131,11 @@ internal sealed class Session : IDisposable
     {
         var command = Pending!;
         await WhenNotOverloadedAsync();
+        if (Connection.DropsCommands)
+        {
+            return;
+        }
+
         if (command.Spec.Wait is not null && _received.IsEmpty)
         {
             // Thousands of clients may be blocked, and need no buffer meanwhile.
@@ -158,6 +164,17 @@ internal sealed class Session : IDisposable
     {
         Client.Queued.Dispose();
         Connection.Dispose();
+    }
+
+    /// <summary>Dismisses the client. It is cut off if it does not take its replies, or if it only waits for a read, which may take minutes. Any thread.</summary>
+    public void Kill(string reason)
+    {
+        Connection.Dismiss(reason, isUrgent: true);
+        var onlyReads = Running?.Spec is { } spec and not (WriteCommand or TransactionCommand) && !PauseCheck.IsWrite(spec) && Connection.Channel is not { IsOwn: true };
+        if (onlyReads || Connection.Output.Behind || Client.NextOwner is not null)
+        {
+            Connection.CutOff(reason);
+        }
     }
 
     /// <summary>Cuts off a client that is beyond <c>client-output-buffer-limit</c>. The backlog limits a replica. Once a second.</summary>
@@ -212,7 +229,7 @@ internal sealed class Session : IDisposable
             Reader.Shared.Expire();
             _ = Services.Stats.NetInputBytes.Add(_received.Length - carried);
             _ = Services.Stats.NetReads.Add();
-            var turn = IsTooLate ? Turn.Close : RunPass(now);
+            var turn = IsTooLate || Connection.DropsCommands ? Turn.Close : RunPass(now);
             while (turn is Turn.Yield or Turn.Wait)
             {
                 if (_wait is { FollowsReplies: true })
@@ -232,14 +249,15 @@ internal sealed class Session : IDisposable
                     }
                 }
 
-                turn = Connection.ClosesAfterReply || output.Closed ? Turn.Close : RunPass(now);
+                turn = Connection.ClosesAfterReply || output.Closed || Connection.DropsCommands ? Turn.Close : RunPass(now);
             }
 
             Info.Subscriptions?.EndAnnounced();
             carried = _received.Length;
             Info.QueryBufferBytes = carried + Connection.Parser.BufferedBytes;
             ReturnInput();
-            if (turn == Turn.Close || isLastInput || Connection.IsEnding || Client.HasLostRights())
+            Client.CheckChangedRights();
+            if (turn == Turn.Close || isLastInput || Connection.EndsInput)
             {
                 return;
             }
@@ -325,7 +343,7 @@ internal sealed class Session : IDisposable
     private async ValueTask WhenNotOverloadedAsync()
     {
         var backoff = new Backoff(minMs: 1, OverloadPauseMillisecondsMax);
-        while (Connection.IsOverloaded && !Connection.Output.Closed && !Connection.ClosesAfterReply)
+        while (Connection.IsOverloaded && !Connection.Output.Closed && !Connection.ClosesAfterReply && !Connection.DropsCommands)
         {
             await Task.Delay(backoff.Next());
         }

@@ -176,8 +176,11 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
     private async ValueTask WaitForAsync(Task change, long began)
     {
         var left = services.Options.HandOverWait - Stopwatch.GetElapsedTime(began);
-        await change.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, client.Info.Ended).ConfigureAwait(
+        var ended = client.FinishesForFront ? CancellationToken.None : client.Info.Ended;
+        await change.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, ended).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        _hasGivenUp = !change.IsCompleted;
+
+        // A hand-over dismisses the subscribers of a front, and their commands in flight must not fail by that.
+        _hasGivenUp = !change.IsCompleted && !(ended.IsCancellationRequested && client.FinishesForFront);
     }
 }

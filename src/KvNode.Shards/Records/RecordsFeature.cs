@@ -37,7 +37,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
     private Func<LeaderJobs<ulong, ShardJob>>? _startJobs;
     private LeaderJobs<ulong, ShardJob>? _jobs;
 
-    public static CommandSpec[] Commands => SuspensionCommands.Subcommands;
+    public static CommandSpec[] Commands => [.. SuspensionCommands.Subcommands, LeavingNotice.Subcommand];
 
     public static CommandSpec[] NodeCommands => [.. RecordSteps.Table, .. SuspensionSteps.Table, MessageRelay.Step];
 
@@ -76,6 +76,22 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
     public ulong? OwnShard => Map is { HasOthers: true, Own: { } own } ? own.Id : null;
 
     public SlotSet? LeavingSlots => Moves?.Leaving;
+
+    public ShardExit Exit
+    {
+        get
+        {
+            if (Map is { HasOthers: true } map)
+            {
+                return Notice is { } notice && notice.AppliesTo(map) ? notice.Step : ShardExit.None;
+            }
+
+            return _host is { } host && SlotTable.Of(host.Store) is { IsSuspended: false, Served.IsEmpty: true } ? ShardExit.Removed : ShardExit.None;
+        }
+    }
+
+    /// <summary>Of the last CLUSTER LEAVING; null: there was none. Any thread.</summary>
+    public LeavingNotice? Notice { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public ShardStanding? Standing => Map is { HasOthers: true, Own: { } own } map
         ? new(own.Id, [.. map.Others.Keys], [.. map.Forgotten], Array.ConvertAll(own.Members, static member => member.Address), Moves?.SealEpoch ?? 0)

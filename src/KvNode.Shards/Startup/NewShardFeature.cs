@@ -12,6 +12,7 @@ namespace KvNode.Shards.Startup;
 /// <summary><c>--meet</c>: an empty cluster serves no keys until it is a shard, and its leader sends CLUSTER MEET by itself.</summary>
 /// <remarks>It meets any listed cluster that is a shard. It meets the first one only if all answer and none is a shard, because that gives the first one all slots.
 /// With <c>--meet wait</c> or <c>cluster-enabled yes</c>, or beside the archive of shards, it only waits.
+/// With <c>--rejoin</c>, a cluster that starts as a removed shard counts as empty.
 /// ON THE WIRE: <c>MET</c> returns 1 at a shard, and else 0.</remarks>
 internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDisposable
 {
@@ -23,6 +24,7 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     private readonly TaskCompletionSource _hasLooked = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private IFeatureHost _host = null!;
     private string[] _addresses = [];
+    private bool _meetsAgain;
     private ShardJob? _job;
     private Func<bool> _isWanted = static () => true;
     private volatile string _obstacle = "its leader is looking for them";
@@ -48,7 +50,7 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
 
     public Task Admission { get; private set; } = Task.CompletedTask;
 
-    private bool IsUnused => SlotTable.Of(_host.Store) is null && !_host.Store.HasKeys();
+    private bool IsUnused => (SlotTable.Of(_host.Store) is null || (_meetsAgain && _host.State.Records.Exit == ShardExit.Removed)) && !_host.Store.HasKeys();
 
     public void Start(IFeatureHost host, TimeProvider time)
     {
@@ -56,6 +58,7 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
         (_host, _addresses) = (host, list is [RaftOptions.WaitToBeAdded] ? [] : list);
         if (_addresses.Length > 0)
         {
+            _meetsAgain = host.Setting("rejoin") == "yes";
             host.State.NewShard = this;
             _job = new ShardJob(KeepTryingAsync, host.Fail);
         }

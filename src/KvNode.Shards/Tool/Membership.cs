@@ -30,6 +30,15 @@ internal sealed class Membership(NodeCalls calls, LayoutReader reader, Retries r
         }
     }
 
+    /// <summary>Moves the clients of load balancers away from these shards' nodes, which can serve them only until their removal.</summary>
+    public void AnnounceRemoval(Shard[] shards)
+    {
+        List<string> nodes = [.. shards.SelectMany(static shard => shard.Members).Select(static member => member.Address)];
+        string[] notice = ["CLUSTER", "LEAVING", $"{ShardLimits.LeavingNoticeSeconds}"];
+        TellAndWait(nodes, notice, ShardLimits.BalancerWaitSeconds, "load balancers stop using the drained nodes");
+        TellAndWait(nodes, [.. notice, "CLOSE"], ShardLimits.ClosingWaitSeconds, "the drained nodes finish the clients of their balancer ports");
+    }
+
     /// <exception cref="UnfinishedException">A step has failed.</exception>
     public void Remove(Shard shard)
     {
@@ -38,6 +47,30 @@ internal sealed class Membership(NodeCalls calls, LayoutReader reader, Retries r
     }
 
     private static string LeaderWithSlots(Layout layout) => layout.Shards.First(static shard => !shard.Slots.IsEmpty).Leader!.Address;
+
+    /// <param name="nodes">It loses those that fail. A member that is down or older must not keep its shard from leaving.</param>
+    private void TellAndWait(List<string> nodes, string[] command, int seconds, string meanwhile)
+    {
+        var mustWait = false;
+        foreach (var node in nodes.ToArray())
+        {
+            try
+            {
+                mustWait |= calls.Ask(node, command).Text is [(byte)'1'];
+            }
+            catch (IOException e)
+            {
+                output.WriteLine($"{node} gets no notice of its removal: {e.Message}");
+                _ = nodes.Remove(node);
+            }
+        }
+
+        if (mustWait)
+        {
+            output.WriteLine($"waiting {seconds} seconds, in which {meanwhile}");
+            Task.Delay(TimeSpan.FromSeconds(seconds), retries.Time).GetAwaiter().GetResult();
+        }
+    }
 
     /// <summary>The reply to a command proves nothing: it may be lost, and other shards learn of the change later. Only the layout ends a step.</summary>
     private void Reach(Func<Layout, bool> isDone, Action<Layout> send, string otherwise) => retries.Until(() =>

@@ -100,6 +100,7 @@ internal sealed class ReshardTool(ShardsOrder order, TextWriter output, TimeProv
         membership.Form(plan.Formed);
         migrations.AwaitRunning(plan.Before.Running);
         migrations.Run(plan.Moves);
+        membership.AnnounceRemoval(plan.Removed);
         Array.ForEach(plan.Removed, membership.Remove);
         RequireResult(plan, _retries.Until(reader.Read));
         output.WriteLine($"Done: {Describe(plan.After)}.");

@@ -43,7 +43,7 @@ internal sealed class FakeClient : IClientControl, ISubscriber, ITrackingOutput
 
     public void Push(ReadOnlySpan<byte> message) => throw new NotSupportedException("no key changes here");
 
-    public void CutOff(string reason) => Closed = true;
+    public void Dismiss(string reason) => Closed = true;
 
     public ClientInfo Info { get; init; } = new()
     {

@@ -60,7 +60,7 @@ public class CommandRedisTests
         "ts.queryindex", "ts.mget", "ts.mrange", "ts.mrevrange", "ts.querylabels", "ts.nrange", "ts.nrevrange", "ts.read",
         "ft.create", "ft.alter", "ft.dropindex", "ft.drop", "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel", "ft.search", "ft.aggregate", "ft.hybrid", "ft.tagvals", "ft.info", "ft._list", "ft.cursor",
         "cluster|myshardid", "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "raftbackup",
-        "cluster|takeover", "cluster|detach",
+        "cluster|takeover", "cluster|detach", "cluster|leaving",
         "feed", "feed|create", "feed|drop", "feed|help", "feed|list",
         "delif", "pdel", "delex", "getrev", "raiserev", "raftleader", "raftstate", "raftstats", "raftpeers", "raftsnapshot", "raftshrinklog",
         "client|setinfo", "client|no-touch", "waitaof", "raftaddpeer", "raftremovepeer", "raft", "raft|info", "raft|server", "raft|transfer",

@@ -105,6 +105,8 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
 
     public void CutOff(string reason) => Assert.Fail(reason);
 
+    public void Dismiss(string reason) => Assert.Fail(reason);
+
     public void Dispose()
     {
         _node.Dispose();

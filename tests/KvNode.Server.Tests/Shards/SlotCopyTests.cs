@@ -420,7 +420,7 @@ public sealed class SlotCopyTests : IDisposable
 
         public void Push(ReadOnlySpan<Delivery> deliveries) => First.TrySetResult(Wire.Text(deliveries[0].PublishedMessage.Body));
 
-        public void CutOff(string reason) => First.TrySetResult(reason);
+        public void Dismiss(string reason) => First.TrySetResult(reason);
     }
 
     private sealed class Waiting : IAppliedKeys

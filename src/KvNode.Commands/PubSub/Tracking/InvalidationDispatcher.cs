@@ -18,7 +18,7 @@ internal sealed class InvalidationDispatcher : MessageQueue<Invalidation>
         var hasRoom = WaitingBytes <= CommandLimits.MessagesWaitingBytesMax;
         if (!hasRoom)
         {
-            message.Client.CutOff("too many messages wait for the clients that cache");
+            message.Client.Dismiss("too many messages wait for the clients that cache");
         }
 
         return hasRoom;

@@ -40,8 +40,8 @@ internal interface ITrackingOutput
     /// <summary>Sends a message that answers no command. Any thread; must not block.</summary>
     void Push(ReadOnlySpan<byte> message);
 
-    /// <inheritdoc cref="ISubscriber.CutOff"/>
-    void CutOff(string reason);
+    /// <inheritdoc cref="ISubscriber.Dismiss"/>
+    void Dismiss(string reason);
 }
 
 /// <summary>A client that caches what it has read, and hears when that is out of date.</summary>
@@ -225,7 +225,7 @@ internal sealed class TrackingClient(KeyTracking tracking, ITrackingOutput outpu
         }
     }
 
-    public void CutOff(string reason) => _output?.CutOff(reason);
+    public void Dismiss(string reason) => _output?.Dismiss(reason);
 
     private static void Write(RespWriter writer, byte[]? keys)
     {

@@ -11,11 +11,28 @@ internal interface IOtherShards
     /// <summary>The slots of the move that this shard runs; null: it runs none.</summary>
     SlotSet? LeavingSlots { get; }
 
+    ShardExit Exit => ShardExit.None;
+
     /// <summary>The ones that were known together with this table.</summary>
     IEnumerable<KnownShard> OtherShards(SlotTable? table);
 
     /// <summary>Completes when the nodes of all shards show this node as the leader of its shard, or after a few seconds.</summary>
     Task AnnounceLeaderAsync(CancellationToken gone);
+}
+
+/// <summary>How far a node is on its shard's way out of the Redis Cluster, in the order of the steps.</summary>
+internal enum ShardExit
+{
+    None,
+
+    /// <summary>After CLUSTER LEAVING: the node is not ready, and still serves.</summary>
+    Announced,
+
+    /// <summary>After its option CLOSE: the balancer port finishes its clients, while it still reaches the other shards.</summary>
+    Closing,
+
+    /// <summary>The cluster has neither a slot nor another shard to which it could send a command.</summary>
+    Removed,
 }
 
 /// <summary>A shard as CLUSTER NODES shows it. The <see cref="SlotTable"/> says which slots it has.</summary>

@@ -127,6 +127,15 @@ internal sealed class PipedSocket
         }
     }
 
+    /// <summary>Completes when the system has the bytes that <see cref="Send"/> has taken.</summary>
+    public Task WhenSentAsync(CancellationToken cancellation)
+    {
+        lock (_lock)
+        {
+            return _sending.WaitAsync(cancellation);
+        }
+    }
+
     /// <summary>Closes the socket after the bytes that <see cref="Send"/> has taken, as a kernel does. Once.</summary>
     public async Task CloseAsync()
     {

@@ -55,6 +55,7 @@ internal sealed class ChannelSession : IChannelUser
         var ended = new CancellationTokenSource();
         var connection = new ClientConnection(services, end, info, reason => Abort(fronts.Logger, end, info, reason), ended.Token)
         {
+            Logger = fronts.Logger,
             Socket = socket,
             Channel = new SessionChannel(services, () => FrontLimits.ChannelBytes + end.HeldBytes) { Link = link, Id = end.Id },
         };

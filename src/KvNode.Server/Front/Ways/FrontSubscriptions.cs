@@ -200,7 +200,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         ulong[] shards = [kind == TopicKind.ShardChannel ? front.Routes.OwnerOf(front.Routes.Rule.SlotOf(database: 0, name)) : layout.MessageShard];
         if (kind != TopicKind.ShardChannel && _moved == default)
         {
-            _moved = layout.MessageShardMoved.UnsafeRegister(static session => ((Session)session!).Connection.CutOff("its channels have moved to another shard"), front.Session);
+            _moved = layout.MessageShardMoved.UnsafeRegister(static session => ((Session)session!).Connection.Dismiss("its channels have moved to another shard"), front.Session);
         }
 
         if (SubscribedNames.HearsEvents(kind, name))
@@ -208,7 +208,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
             shards = layout.All;
             if (_changed == default)
             {
-                _changed = layout.ShardsChanged.UnsafeRegister(static session => ((Session)session!).Connection.CutOff("it would miss the events of a new shard"), front.Session);
+                _changed = layout.ShardsChanged.UnsafeRegister(static session => ((Session)session!).Connection.Dismiss("it would miss the events of a new shard"), front.Session);
             }
         }
 
@@ -242,7 +242,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
 
         if (!_awaited.ContainsKey(shard))
         {
-            _awaited[shard] = outage.Ended.UnsafeRegister(static session => ((Session)session!).Connection.CutOff("a shard that it listens to is back"), front.Session);
+            _awaited[shard] = outage.Ended.UnsafeRegister(static session => ((Session)session!).Connection.Dismiss("a shard that it listens to is back"), front.Session);
         }
     }
 

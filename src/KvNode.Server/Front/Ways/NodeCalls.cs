@@ -128,7 +128,7 @@ internal sealed class NodeCalls(FrontParts front) : IDisposable
     private async ValueTask ReachAllShardsAsync()
     {
         var layout = front.Routes.CheckLayout();
-        _shardsChanged = layout.ShardsChanged.UnsafeRegister(static session => ((Session)session!).Connection.CutOff("it would miss the keys of a new shard"), front.Session);
+        _shardsChanged = layout.ShardsChanged.UnsafeRegister(static session => ((Session)session!).Connection.Dismiss("it would miss the keys of a new shard"), front.Session);
         using var pipeline = new Pipeline();
         Array.ForEach(layout.All, shard => pipeline.AddFor(shard, ChannelWords.ResumeCommand));
         await front.Exchange.RunAsync(pipeline);

@@ -14,7 +14,7 @@ internal sealed class UserRewrite(ConfigLines lines, ConfigText text, SecurityOp
     [
         "raft", "feed", "pdel", "delif", "getrev", "raiserev", "slot", "sentinel", "commandlog", "client|capa", "latency|timeline", "script|show",
         "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "cluster|takeover", "cluster|detach", "cluster|overview",
-        "cluster|refusals", "@json", "@search", "@bloom", "@timeseries",
+        "cluster|refusals", "cluster|leaving", "@json", "@search", "@bloom", "@timeseries",
     ];
 
     private readonly FirstUsers _listed = FirstUsers.Read(inFiles);
