@@ -19,7 +19,7 @@ internal sealed record NodeFlags(string Address, string Archive)
     {
         var flags = calls.Ask(address, "CONFIG", "GET", "backup-to", "backup-key-file", "meet");
         var info = calls.Ask(address, "INFO", "cluster");
-        return new NodeFlags(address, flags.ValueOf("backup-to") ?? "")
+        return new NodeFlags(address, ByteText.Decode(flags.ValueOf("backup-to") ?? ""))
         {
             IsClusterMode = info.Field("cluster_enabled") == "1",
             HasMeet = flags.ValueOf("meet") is [_, ..],
