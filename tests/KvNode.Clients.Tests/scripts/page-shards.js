@@ -71,7 +71,7 @@ async function moveAndLoss(page, open) {
 
   // The list is complete, or it is an error. The keys of this node's shard are still there on request.
   const other = await open({ at: `${process.env.HTTP_URL}/#keys` });
-  await other.getByText(/Cannot show the keys: CLUSTERDOWN/).waitFor();
+  await other.getByText(/Cannot show the keys: SHARDDOWN/).waitFor();
   assert.deepEqual(await names(other), []);
   await other.locator('#shard').selectOption('this');
   await showValue(other, '{', 'of c');

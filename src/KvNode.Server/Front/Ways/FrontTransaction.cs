@@ -263,7 +263,7 @@ internal sealed class FrontTransaction(FrontParts front)
     }
 
     /// <summary>A removed shard knows no owner of the watched slot, so it cannot answer MOVED.</summary>
-    private static bool IsAbortedByRemovedShard(ReadOnlySpan<byte> reply) => reply.StartsWith("-EXECABORT "u8) && reply.EndsWith("DOWN Hash slot not served\r\n"u8);
+    private static bool IsAbortedByRemovedShard(ReadOnlySpan<byte> reply) => reply.StartsWith("-EXECABORT "u8) && reply.EndsWith(" Hash slot not served\r\n"u8);
 
     /// <summary>A SELECT within the transaction has changed the session that ran it, and must change the client's own too.</summary>
     private void FollowSelect(Pipeline executed)
