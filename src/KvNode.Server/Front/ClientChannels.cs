@@ -76,9 +76,17 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
             }
 
             var attempt = fronts.Links.ConnectAsync(shard, alarm.Loop);
-            if (!await TryWaitAsync(attempt, ProbeTime) || await attempt is not null)
+            var hasEnded = await TryWaitAsync(attempt, ProbeTime);
+            var hasFailed = hasEnded && await attempt is not null;
+            if (hasFailed || !hasEnded)
             {
                 fronts.Outages.Suspect(shard, Stopwatch.GetElapsedTime(began));
+            }
+
+            // In an election some member takes the call.
+            if (hasFailed && Stalls.RisksRepeat)
+            {
+                return null;
             }
 
             if (Find(shard, purpose) is { } resumed)

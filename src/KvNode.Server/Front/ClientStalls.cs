@@ -9,6 +9,7 @@ internal sealed class ClientStalls(Session session)
 {
     private long _waitBeganMs = Environment.TickCount64;
     private bool _hasStalled;
+    private bool _hasWritten;
 
     /// <summary>The time since the client's commands have last made progress.</summary>
     public TimeSpan PresentWait => TimeSpan.FromMilliseconds(Environment.TickCount64 - _waitBeganMs);
@@ -19,6 +20,9 @@ internal sealed class ClientStalls(Session session)
     // A dismissed client still waits for its replies.
     private bool HasEnded => session.Info.Ended.IsCancellationRequested && !session.Connection.IsDismissed;
 
+    /// <summary>A write has run since the client's last pause, and a wait was long. If the client's timeout ended a further wait, that write would come again.</summary>
+    public bool RisksRepeat => _hasWritten && HasStalled;
+
     private bool HasStalled => _hasStalled || PresentWait.TotalMilliseconds > FrontLimits.StallMilliseconds;
 
     /// <summary>Commands have come while the front was waiting for its client.</summary>
@@ -27,11 +31,13 @@ internal sealed class ClientStalls(Session session)
     {
         _waitBeganMs = arrivedMs;
         _hasStalled = false;
+        _hasWritten = false;
     }
 
     /// <summary>A command or a run has its replies.</summary>
-    public void NoteProgress()
+    public void NoteProgress(bool hasWritten)
     {
+        _hasWritten |= hasWritten;
         var nowMs = Environment.TickCount64;
         _hasStalled |= nowMs - _waitBeganMs > FrontLimits.StallMilliseconds;
         _waitBeganMs = nowMs;

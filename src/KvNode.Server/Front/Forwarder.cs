@@ -56,17 +56,7 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
                 await SettleAsync(pipeline, first, end, patience ??= new Patience(channels, fronts.Patience));
             }
 
-            var waitedAt = first;
-            while (first < pipeline.Count && pipeline[first].Fate == Fate.Answered)
-            {
-                first++;
-            }
-
-            if (first > waitedAt)
-            {
-                channels.Stalls.NoteProgress();
-            }
-
+            first = SkipAnswered(pipeline, first);
             if (emits)
             {
                 exchange.EmitAnswered(pipeline, first);
@@ -89,6 +79,23 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
         }
 
         return true;
+    }
+
+    /// <returns>The index of the first request without a reply.</returns>
+    private int SkipAnswered(Pipeline pipeline, int first)
+    {
+        var (next, hasWritten) = (first, false);
+        for (; next < pipeline.Count && pipeline[next].Fate == Fate.Answered; next++)
+        {
+            hasWritten |= pipeline[next] is { IsLogged: true, HasFailed: false };
+        }
+
+        if (next > first)
+        {
+            channels.Stalls.NoteProgress(hasWritten);
+        }
+
+        return next;
     }
 
     /// <summary>Finds a shard that the pipeline needs after its first write, and to which the client has no channel.</summary>

@@ -289,7 +289,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             _ => _node.RunAsync(command),
         });
         front.Exchange.ReleaseMessages();
-        front.Channels.Stalls.NoteProgress();
+        front.Channels.Stalls.NoteProgress(hasWritten: false);
         _alone = null;
     }
 

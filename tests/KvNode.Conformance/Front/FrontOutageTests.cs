@@ -71,6 +71,19 @@ public sealed class FrontOutageTests
         shards.Front(0).Expect("GET b", "nil");
     }
 
+    /// <summary>The client's timeout would end a long wait, and its library would send the INCR again.</summary>
+    [Fact]
+    public void APipelineThatHasWrittenDoesNotWaitLongForAShardThatRefusesEachCall()
+    {
+        using var shards = new ShardSet(2, static _ => ["--leader-wait", "600000"]);
+        var front = shards.Front(0);
+        _ = front.Post("INCR b; BLPOP {b}gate 0; GET a");
+        front.ExpectNext(":1");
+        shards.Nodes[1].Kill9();
+        shards.Data(0).Expect("RPUSH {b}gate open", ":1");
+        Assert.Matches("'open'. -SHARDDOWN ", front.Next(2));
+    }
+
     [Fact]
     public void AllWritesOfAClientThatClosesAtOnceAreStored()
     {
