@@ -9,7 +9,7 @@ internal sealed record FrontOperation(int[] Keys, int? Written = null)
 
     public bool IsLoose => Keys is [var key] && ModelKeys.IsLoose(key);
 
-    /// <summary>False: TRYAGAIN. Null: UNKNOWN.</summary>
+    /// <summary>False: RETRY or SHARDDOWN. Null: UNKNOWN.</summary>
     public bool? HasSucceeded { get; set; }
 
     /// <summary>The moments at which a shard has committed the write.</summary>

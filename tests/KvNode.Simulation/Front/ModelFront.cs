@@ -79,6 +79,7 @@ internal sealed class ModelFront(FrontWorld world, Dice dice)
             }
 
             var end = first + RunRules.PlanRun(requests.AsSpan(first), OwnerOf);
+            FailAtOnce(requests.AsSpan(first..end), operations.AsSpan(first..end));
             var sent = Enumerable.Range(first, end - first).Where(i => requests[i].Fate == Fate.Unsent)
                 .Select(i => (Index: i, Call: Send(operations[i], ChannelTo(requests[i].Shard)))).ToArray();
             foreach (var (index, call) in sent)
@@ -96,6 +97,25 @@ internal sealed class ModelFront(FrontWorld world, Dice dice)
         }
     }
 
+    /// <summary>A shard may count as down for one request of a run, and be back for the next.</summary>
+    private void FailAtOnce(Span<Request> run, Span<FrontOperation> operations)
+    {
+        for (var i = 0; i < run.Length; i++)
+        {
+            if (run[i].Fate == Fate.Unsent && dice.Chance(0.02))
+            {
+                Fail(ref run[i], operations[i]);
+            }
+        }
+    }
+
+    private static void Fail(ref Request request, FrontOperation operation)
+    {
+        request.Fate = Fate.Answered;
+        request.HasFailed = true;
+        operation.HasSucceeded = false;
+    }
+
     private static void Settle(Span<Request> run, Span<FrontOperation> operations, ref int repeats)
     {
         var mayRepeat = RunRules.Settle(run) && ++repeats < AttemptsMax;
@@ -103,9 +123,7 @@ internal sealed class ModelFront(FrontWorld world, Dice dice)
         {
             if (run[i].Fate == Fate.Overtaken || (run[i].Fate == Fate.Unsent && !mayRepeat))
             {
-                run[i].Fate = Fate.Answered;
-                run[i].HasFailed = true;
-                operations[i].HasSucceeded = false;
+                Fail(ref run[i], operations[i]);
             }
             else if (run[i].Fate == Fate.Lost)
             {
