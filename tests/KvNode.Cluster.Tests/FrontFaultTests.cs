@@ -277,7 +277,7 @@ public sealed class FrontFaultTests : IDisposable
                 break;
         }
 
-        int Unreachable() => _load.Errors.Where(static error => error.Key.StartsWith("SHARDDOWN ", StringComparison.Ordinal)).Sum(static error => error.Value);
+        int Unreachable() => _load.Errors.Where(static error => error.Key.Contains("DOWN ", StringComparison.Ordinal)).Sum(static error => error.Value);
     }
 
     private void Heal()

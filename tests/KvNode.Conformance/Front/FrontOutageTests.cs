@@ -102,9 +102,9 @@ public sealed class FrontOutageTests
             }
 
             var limit = TimeSpan.FromSeconds(10);
-            _ = SpinWait.SpinUntil(() => front.Call("EXISTS", $"{prefix}99").Integer == 1, limit);
-            var time = clock.Elapsed;
-            Assert.True(time >= limit || front.Call("KEYS", $"{prefix}*").Count == 100);
+            var hasLast = SpinWait.SpinUntil(() => front.Call("EXISTS", $"{prefix}99").Integer == 1, limit);
+            var time = hasLast ? clock.Elapsed : limit;
+            Assert.True(!hasLast || front.Call("KEYS", $"{prefix}*").Count == 100);
             return [new MeasuredTime("the last write of a client that has closed", time, limit)];
         });
     }
