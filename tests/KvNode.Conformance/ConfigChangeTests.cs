@@ -192,7 +192,8 @@ public sealed class ConfigChangeTests
             Assert.Equal("+OK", client.Text("CONFIG", "REWRITE"));
             var text = File.ReadAllText(file);
             Assert.StartsWith(head + "save 10 1\r\nsave 20 2\r\nmaxmemory 3221225472\r\nuser default on ", text, StringComparison.Ordinal);
-            Assert.DoesNotMatch("work-budget|appendonly|availability-zone|requirepass", text);
+            Assert.DoesNotMatch("work-budget|availability-zone|requirepass", text);
+            Assert.Contains("appendonly yes", text, StringComparison.Ordinal);
             Assert.Equal(("+OK", text), (client.Text("CONFIG", "REWRITE"), File.ReadAllText(file)));
         }
 

@@ -31,14 +31,21 @@ public sealed class StandInExportTests : IDisposable
     }
 
     /// <summary>The second start finds no file of Redis, because the backup job has moved it away.</summary>
-    [Fact]
-    public void ARedisConfOnRedissFilesExportsWithoutTheWord()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void ARedisConfExportsWithoutTheWord(bool hasRedissFiles)
     {
-        Stop(StartRedis(Oracle.Redis8, Volume), "SET old 1", "SAVE");
+        if (hasRedissFiles)
+        {
+            Stop(StartRedis(Oracle.Redis8, Volume), "SET old 1", "SAVE");
+        }
+
         File.WriteAllText(_elsewhere.Sub("redis.conf"), $"bind 127.0.0.1\nport {_line.Port}\ndir {Volume}\ndbfilename dump.rdb\n");
+        StartOnFile().Dispose();
         using (var node = StartOnFile())
         {
-            Run("SET saved 1", "SAVE");
+            Run(hasRedissFiles ? "PING" : "SET old 1", "SET saved 1", "SAVE");
             File.Move(Dump, _elsewhere.Sub("dump.rdb"));
             node.Kill9();
         }
@@ -172,6 +179,28 @@ public sealed class StandInExportTests : IDisposable
         back = StartRedis(oracle, Volume, AppendOnly);
         Assert.Equal((":7", ":4"), (Do(back, "FCALL seven 0"), Stop(back, "RPUSH queue d")));
         Assert.Contains("has changed since", Refusal(AppendOnly), StringComparison.Ordinal);
+    }
+
+    /// <summary>These servers load a transaction with the rights of <c>default</c>.</summary>
+    [Theory]
+    [InlineData(Oracle.Redis7)]
+    [InlineData(Oracle.Valkey9)]
+    public void ADisabledDefaultUserCostsNoWriteAfterAKill(Oracle oracle)
+    {
+        File.WriteAllText(_elsewhere.Sub("users.acl"), "user default off\nuser app on >secret ~* &* +@all\n");
+        string[] flags = [.. AppendOnly, "--aclfile", _elsewhere.Sub("users.acl")];
+        _ = Stop(StartRedis(oracle, Volume, AppendOnly), "SET old 1");
+        using (var node = Start(flags))
+        using (var client = new RespClient(_line.Port, Patience))
+        {
+            Assert.Equal(("+OK", "+OK"), (client.Text("AUTH", "app", "secret"), client.Text("MSET", "a", "*1\r\n$4\r\nEXEC\r\n", "b", "2")));
+            node.Kill9();
+        }
+
+        var start = new ChildStart { Program = RedisProcess.ProgramOf(oracle), Arguments = ["--bind", "127.0.0.1", "--port", $"{_line.Port}", "--dir", Volume, .. flags] };
+        using var redis = RedisLine.WhenReady(new ChildProcess(start));
+        using var back = new RespClient(_line.Port, Patience);
+        Assert.Equal(("+OK", ":3", ":14"), (back.Text("AUTH", "app", "secret"), back.Text("DBSIZE"), back.Text("STRLEN", "a")));
     }
 
     [Theory]

@@ -85,8 +85,8 @@ internal sealed class ConfigRewrite
         PutIfSet("timeout", $"{settings.IdleSeconds}");
         PutIfSet("tcp-keepalive", $"{settings.KeepAliveSeconds}");
 
-        // With another appendonly, Redis would look for other files, and start empty.
-        foreach (var (name, value) in settings.Idle.Where(static idle => idle.Key != "appendonly").OrderBy(static idle => idle.Key, StringComparer.Ordinal))
+        // With another appendonly, Redis looks for other files. Only a node that exports has written them.
+        foreach (var (name, value) in settings.Idle.Where(idle => idle.Key != "appendonly" || _before.Export is not null).OrderBy(static idle => idle.Key, StringComparer.Ordinal))
         {
             var isRefused = name.StartsWith("set-max-listpack-", StringComparison.Ordinal) ? _lines.Last(name) is null
                 : name == "maxmemory-samples" && long.TryParse(value, CultureInfo.InvariantCulture, out var samples) && samples > SamplesMax;

@@ -78,15 +78,19 @@ internal sealed class ExportFiles
         DeleteDrafts();
     }
 
+    /// <summary>A later start finds the note, and so knows that the node exports, even before it has any file of Redis.</summary>
+    public void NoteRole() => SaveNote(Note);
+
     /// <summary>Goes on with the increment of the last run.</summary>
     /// <param name="tapAt">Null: the stream lacks that place.</param>
-    public void Resume(ulong cluster, Func<StreamPlace, IStreamTap?> tapAt)
+    public void Resume(ulong cluster, Func<StreamPlace, IStreamTap?> tapAt, bool keepsTransactions)
     {
         var path = _appended.FindIncrement();
         if (path is not null && _loaded.FindPieces(Note.Files, path) is { } start)
         {
             BaseBytes = start + StampOf(_appended.BaseOf(_appended.NumberOf(path))).Bytes;
-            _increment = IncrementFile.Resume(path, start, Note.Cluster == cluster ? tapAt : static _ => null, _roomIn(Path.GetDirectoryName(path)!), _log);
+            tapAt = Note.Cluster == cluster ? tapAt : static _ => null;
+            _increment = IncrementFile.Resume(path, start, tapAt, keepsTransactions, _roomIn(Path.GetDirectoryName(path)!), _log);
             _atStart[path] = StampOf(path);
         }
     }

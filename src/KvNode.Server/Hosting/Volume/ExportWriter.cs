@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvNode.Commands.Feeds;
 using KvNode.Commands.Scripting;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Rdb;
 using KvNode.Raft;
 using KvNode.Server.Admin;
@@ -20,6 +21,9 @@ internal sealed class ExportWriter(INodeControl node, ExportFiles files, bool is
 
     /// <inheritdoc cref="ExportStatus"/>
     public string Gaps => _gaps;
+
+    /// <summary>See <see cref="IncrementFile.KeepsTransactions"/>.</summary>
+    public bool MayKeepTransactions => node.State.Users.Default.Rights.IsUnrestricted;
 
     /// <summary>No write follows the next export.</summary>
     public bool HasEngineStopped { get; set; }
@@ -86,7 +90,8 @@ internal sealed class ExportWriter(INodeControl node, ExportFiles files, bool is
             increment.Begin(place);
             if (!HasEngineStopped)
             {
-                increment.Follow(TransferFeatures.TapStream(node, place) ?? throw new IOException("the increment cannot begin, because the log takes no entry"));
+                var tap = TransferFeatures.TapStream(node, place) ?? throw new IOException("the increment cannot begin, because the log takes no entry");
+                increment.Follow(tap, MayKeepTransactions);
             }
         }
 

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Native;
+using KvNode.Protocol.Resp;
 using KvNode.Raft.Snapshots;
 using Microsoft.Win32.SafeHandles;
 
@@ -10,8 +11,9 @@ namespace KvNode.Server.Hosting;
 /// A file that cannot follow gets the <see cref="IncrementPieces.Refusal"/>, so Redis never serves older data in silence. No failure here stops a write. Any thread.</remarks>
 internal sealed class IncrementFile : IDisposable
 {
+    private const string Gone = "the data has changed as a whole, or by too much at once";
+
     private readonly Lock _lock = new();
-    private readonly byte[] _buffer = new byte[64 << 10];
     private readonly DiskRoom _room;
     private readonly ILogger _log;
     private SafeFileHandle _file;
@@ -40,6 +42,11 @@ internal sealed class IncrementFile : IDisposable
     /// <summary>An earlier run has left writes in the file. An orderly stop leaves none, because it writes a new base.</summary>
     public bool WasAppendedTo { get; private init; }
 
+    /// <summary>False: the file has no MULTI and no EXEC.</summary>
+    /// <remarks>Redis 7 and Valkey 9.1 run the transactions of such a file with the rights of the user <c>default</c>, and drop what that user may not do.
+    /// They check no other command. The stream wraps the writes of each log entry in a transaction, so a restricted <c>default</c> would lose nearly all.</remarks>
+    public bool KeepsTransactions { get; private set; }
+
     /// <summary>The file has all writes that the node has applied.</summary>
     public bool IsFollowing => _tap is not null;
 
@@ -47,7 +54,7 @@ internal sealed class IncrementFile : IDisposable
 
     /// <summary>Goes on in the file of an earlier run, if the stream still has the writes that it lacks.</summary>
     /// <returns>Null: the file ends with the refusal, or another program has written to it.</returns>
-    public static IncrementFile? Resume(string path, long start, Func<StreamPlace, IStreamTap?> tapAt, DiskRoom room, ILogger log)
+    public static IncrementFile? Resume(string path, long start, Func<StreamPlace, IStreamTap?> tapAt, bool keepsTransactions, DiskRoom room, ILogger log)
     {
         if (IncrementPieces.Scan(path, start) is not var (length, place) || place == IncrementPieces.Nowhere)
         {
@@ -59,7 +66,7 @@ internal sealed class IncrementFile : IDisposable
         var increment = new IncrementFile(file, path, length, room, log) { Start = start, WasAppendedTo = length > start + IncrementPieces.HeaderBytes };
         if (tapAt(place) is { } tap)
         {
-            increment.Follow(tap);
+            increment.Follow(tap, keepsTransactions);
         }
         else
         {
@@ -73,16 +80,18 @@ internal sealed class IncrementFile : IDisposable
     /// <param name="place">That of the base.</param>
     public void Begin(StreamPlace place)
     {
-        IncrementPieces.WriteHeader(_buffer, place, bytes: 0);
-        RandomAccess.Write(_file, _buffer.AsSpan(0, IncrementPieces.HeaderBytes), 0);
+        Span<byte> header = stackalloc byte[IncrementPieces.HeaderBytes];
+        IncrementPieces.WriteHeader(header, place, bytes: 0);
+        RandomAccess.Write(_file, header, 0);
         _length = IncrementPieces.HeaderBytes;
     }
 
     /// <param name="tap">Becomes this object's.</param>
-    public void Follow(IStreamTap tap)
+    public void Follow(IStreamTap tap, bool keepsTransactions)
     {
         lock (_lock)
         {
+            KeepsTransactions = keepsTransactions;
             _tap = tap;
             tap.Moved = AppendWaiting;
             AppendWaiting();
@@ -201,7 +210,7 @@ internal sealed class IncrementFile : IDisposable
                 Log.IncrementStopped(_log, $"another program has written to '{Target}'");
             }
         }
-        catch (IOException e)
+        catch (Exception e) when (e is IOException or OutOfMemoryException)
         {
             Refuse(e.Message);
         }
@@ -209,28 +218,31 @@ internal sealed class IncrementFile : IDisposable
 
     private void WritePiece(IStreamTap tap, long bytes)
     {
-        const string Gone = "the data has changed as a whole, or by too much at once";
-        if (bytes < 0)
+        if (bytes < 0 || bytes > Array.MaxLength - IncrementPieces.HeaderBytes)
         {
             throw new IOException(Gone);
         }
 
         RequireRoom(IncrementPieces.HeaderBytes + bytes);
-        IncrementPieces.WriteHeader(_buffer, tap.Place with { Offset = tap.Place.Offset + bytes }, bytes);
-        var (at, filled) = (_length, IncrementPieces.HeaderBytes);
-        while (filled > 0 || bytes > 0)
+        var piece = BufferPool.RentFinal(IncrementPieces.HeaderBytes + (int)bytes);
+        try
         {
-            var count = tap.Read(_buffer.AsSpan(filled, (int)Math.Min(_buffer.Length - filled, bytes)));
-            filled += count >= 0 ? count : throw new IOException(Gone);
-            bytes -= count;
-            if (bytes == 0 || filled == _buffer.Length)
+            var commands = piece.AsSpan(IncrementPieces.HeaderBytes, (int)bytes);
+            for (var rest = commands; !rest.IsEmpty;)
             {
-                RandomAccess.Write(_file, _buffer.AsSpan(0, filled), at);
-                (at, filled) = (at + filled, 0);
+                var count = tap.Read(rest);
+                rest = count >= 0 ? rest[count..] : throw new IOException(Gone);
             }
-        }
 
-        Volatile.Write(ref _length, at);
+            var length = KeepsTransactions ? commands.Length : IncrementPieces.RemoveTransactions(commands);
+            IncrementPieces.WriteHeader(piece, tap.Place, length);
+            RandomAccess.Write(_file, piece.AsSpan(0, IncrementPieces.HeaderBytes + length), _length);
+            Volatile.Write(ref _length, _length + IncrementPieces.HeaderBytes + length);
+        }
+        finally
+        {
+            BufferPool.Return(piece);
+        }
     }
 
     private void RequireRoom(long bytes)

@@ -33,6 +33,25 @@ internal static class IncrementPieces
         Invariant.Check(isWritten && NumbersAt + count == HeaderBytes, "the header of a piece has a fixed length");
     }
 
+    /// <summary>Moves the other commands together over each MULTI and EXEC.</summary>
+    /// <returns>Their length.</returns>
+    public static int RemoveTransactions(Span<byte> commands)
+    {
+        var length = 0;
+        for (var rest = commands; !rest.IsEmpty;)
+        {
+            var command = rest[..ReplyReader.LengthOfFirst(rest)];
+            rest = rest[command.Length..];
+            if (!command.SequenceEqual("*1\r\n$5\r\nMULTI\r\n"u8) && !command.SequenceEqual("*1\r\n$4\r\nEXEC\r\n"u8))
+            {
+                command.CopyTo(commands[length..]);
+                length += command.Length;
+            }
+        }
+
+        return length;
+    }
+
     /// <summary>Walks the pieces of a file. A crash may have cut the last one, or left zeros in its place.</summary>
     /// <param name="start">The offset of the first piece.</param>
     /// <returns>The end of the last whole piece, in the file and in the stream. Null: another program has written to the file.</returns>

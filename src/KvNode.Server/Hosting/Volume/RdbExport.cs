@@ -55,6 +55,10 @@ internal sealed class RdbExport : IRdbExport
         try
         {
             files.Open();
+            if (redis.IsOfNewNode)
+            {
+                files.NoteRole();
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -89,8 +93,9 @@ internal sealed class RdbExport : IRdbExport
 
     /// <summary>While the increment follows, the append-only files get a new base only when they have grown, as in Redis. A job may be copying them.</summary>
     private ExportTargets DueAppended =>
-        !_needsBase && _files.Increment is { IsFollowing: true } increment && !_redis.Rewrites.IsDue(_node.Stats.Settings, _files.BaseBytes, increment.AddedBytes)
-            ? ExportTargets.None : Appended;
+        _needsBase || _files.Increment is not { IsFollowing: true } increment || increment.KeepsTransactions != _writer.MayKeepTransactions
+        || _redis.Rewrites.IsDue(_node.Stats.Settings, _files.BaseBytes, increment.AddedBytes)
+            ? Appended : ExportTargets.None;
 
     /// <summary>Lets the append-only files have each write, from the node's first client on.</summary>
     /// <param name="hasLoaded">The node has just loaded Redis's files.</param>
@@ -270,7 +275,7 @@ internal sealed class RdbExport : IRdbExport
 
         try
         {
-            await Task.Run(() => _files.Resume(_node.ClusterId, place => TransferFeatures.TapStream(_node, place)), CancellationToken.None);
+            await Task.Run(() => _files.Resume(_node.ClusterId, place => TransferFeatures.TapStream(_node, place), _writer.MayKeepTransactions), CancellationToken.None);
             _needsBase = _files.Increment?.WasAppendedTo == true;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

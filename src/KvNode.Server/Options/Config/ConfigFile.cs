@@ -135,7 +135,7 @@ internal sealed class ConfigFile
             ConfigFile = named ?? options.ConfigFile,
             HasOnlyDefaultsFile = named is null && _hasDefaults,
             AsRedis = _arguments.NamesRedis ? RedisProcessOptions.Of(_lines) : null,
-            Export = ReplacesRedisIn(options.DataDirectory) ? ExportOptions.Of(_lines, _warnings) with { IsValkey = _arguments.NamesValkey } : null,
+            Export = FindExport(options.DataDirectory),
             RedisFiles = _hasOnlyFlags && !hasRedisArguments ? options.RedisFiles : RedisFiles.Of(_lines, !_hasOnlyFlags),
             IgnoredSettings = [.. options.IgnoredSettings, .. _listening.Overridden.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],
@@ -159,6 +159,14 @@ internal sealed class ConfigFile
             [var hash] => PasswordHash.Rule(hash),
             _ => null,
         };
+    }
+
+    /// <summary>A new node that is started as <c>kvnode redis.conf</c> obeys that file's lines about Redis's files too.</summary>
+    private ExportOptions? FindExport(string directory)
+    {
+        var replacesRedis = ReplacesRedisIn(directory);
+        var isOfNewNode = !replacesRedis && _arguments.Files is [_, ..] && ExportOptions.AreWanted(_lines) && ClusterRecovery.IsNew(directory);
+        return replacesRedis || isOfNewNode ? ExportOptions.Of(_lines, _warnings) with { IsValkey = _arguments.NamesValkey, IsOfNewNode = isOfNewNode } : null;
     }
 
     /// <summary>Without the word <c>redis-server</c>, a Redis's file and its data show that the node has taken its place. Its backup job still copies that data.</summary>

@@ -19,6 +19,9 @@ internal sealed record ExportOptions
     /// <summary>The command line begins with <c>valkey-server</c>.</summary>
     public bool IsValkey { get; init; }
 
+    /// <summary>The node exports only because it is new, and its redis.conf asks for Redis's files.</summary>
+    public bool IsOfNewNode { get; init; }
+
     private bool? SavesAtTerminate { get; init; }
 
     private bool? SavesAtInterrupt { get; init; }
@@ -46,6 +49,9 @@ internal sealed record ExportOptions
             return words.Contains("save", StringComparer.OrdinalIgnoreCase) ? true : null;
         }
     }
+
+    /// <summary>A line says that somebody counts on Redis's files. <c>save ""</c> alone does not.</summary>
+    public static bool AreWanted(ConfigLines lines) => Appends(lines) || lines.Last("dbfilename") is not null || lines.Last(SavePoints.Name)?.Parts() is [[_, ..], ..];
 
     public static bool Appends(ConfigLines lines) => lines.Last("appendonly")?.Value().Equals("yes", StringComparison.OrdinalIgnoreCase) == true;
 
