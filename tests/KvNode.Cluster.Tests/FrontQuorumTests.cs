@@ -20,22 +20,14 @@ public sealed class FrontQuorumTests
     [InlineData(true)]
     public void APipelineGetsAllItsRepliesAndOnlyTheFirstRequestsWait(bool isAtThatMember)
     {
-        string[] flags = [.. ShardedCluster.Options.Arguments, "--balancer-addr", "127.0.0.1:0", ClusterOptions.LeaderWaitFlag, $"{LeaderWaitMilliseconds}"];
-        using var sharded = ShardedCluster.Start([3, 1], ShardedCluster.Options with { Arguments = flags });
-        var (shard, other) = (sharded[0], sharded[1].Nodes[0]);
-        sharded.WaitUntil(() => !Ask(shard.WaitForLeader(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 8192, 16383, "NODE", ShardedCluster.IdOf(other)).IsError, "no job");
-        sharded.WaitUntil(() => !Ask(other, "SET", Healthy, 0).IsError, "the slots do not move");
-        var survivor = shard.WaitForLeader();
-        var node = isAtThatMember ? survivor : other;
-        using var client = FrontLoad.Connect(node);
-        sharded.WaitUntil(() => !client.Call("SET", Dead, "kept").IsError && !client.Call("GET", Healthy).IsError, "the front does not serve");
-        shard.Nodes.Where(member => member != survivor).ToList().ForEach(static member => member.Kill9());
+        using var sharded = Start(LeaderWaitMilliseconds);
+        using var client = EndQuorum(sharded, isAtThatMember, out var node);
+        var shard = sharded[0];
 
         // A library would send the INCR again after a close, or after one of Redis's words.
         client.SendRaw(Encoding.ASCII.GetBytes($"INCR {Healthy}\r\nSET {Dead} kept\r\nPING\r\nGET {Dead}\r\nMGET {Dead} {Healthy}\r\nGET {Healthy}\r\n"));
         client.Flush();
         var replies = string.Join('\n', Enumerable.Range(0, 6).Select(_ => client.Read()));
-        Console.WriteLine(replies);
         Assert.Matches("^:1\n-(UNKNOWN|SHARDDOWN) .*\n(\\+PONG|-SHARDDOWN .*)\n-(RETRY|SHARDDOWN) .*\n-SHARDDOWN .*\n(\"1\"|-SHARDDOWN .*)$", replies);
 
         // A client of the survivor is sent away once, and can stay when it comes back.
@@ -64,5 +56,42 @@ public sealed class FrontQuorumTests
                 return late.Call("GET", Dead).Text == "kept";
             },
             "the shard does not serve again");
+    }
+
+    /// <summary>The member itself would answer only after <c>--leader-wait</c>, and with another text.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void GoRedisGetsAllItsRepliesBeforeItsTimeout(bool isAtThatMember)
+    {
+        using var sharded = Start(leaderWaitMilliseconds: 10_000);
+        using var client = EndQuorum(sharded, isAtThatMember, out _);
+        client.SendRaw(Encoding.ASCII.GetBytes($"CLIENT SETINFO LIB-NAME go-redis\r\nINCR {Healthy}\r\nINCR {Dead}\r\nINCR {Healthy}\r\n"));
+        client.Flush();
+        var replies = string.Join('\n', Enumerable.Range(0, 4).Select(_ => client.Read()));
+        Assert.Matches("^\\+OK\n:1\n-UNKNOWN shard .* has not answered in time.*\n-SHARDDOWN .*$", replies);
+        Assert.Empty(client.ReadToEnd());
+        Assert.Equal("1", Ask(sharded[1].Nodes[0], "GET", Healthy).Text);
+    }
+
+    private static ShardedCluster Start(int leaderWaitMilliseconds)
+    {
+        string[] flags = [.. ShardedCluster.Options.Arguments, "--balancer-addr", "127.0.0.1:0", ClusterOptions.LeaderWaitFlag, $"{leaderWaitMilliseconds}"];
+        return ShardedCluster.Start([3, 1], ShardedCluster.Options with { Arguments = flags });
+    }
+
+    /// <summary>Kills the followers of the first shard.</summary>
+    /// <returns>A client that has used both shards before, at the balancer port of that node.</returns>
+    private static RespClient EndQuorum(ShardedCluster sharded, bool isAtThatMember, out ClusterNode node)
+    {
+        var (shard, other) = (sharded[0], sharded[1].Nodes[0]);
+        sharded.WaitUntil(() => !Ask(shard.WaitForLeader(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 8192, 16383, "NODE", ShardedCluster.IdOf(other)).IsError, "no job");
+        sharded.WaitUntil(() => !Ask(other, "SET", Healthy, 0).IsError, "the slots do not move");
+        var survivor = shard.WaitForLeader();
+        node = isAtThatMember ? survivor : other;
+        var client = FrontLoad.Connect(node);
+        sharded.WaitUntil(() => !client.Call("SET", Dead, "kept").IsError && !client.Call("GET", Healthy).IsError, "the front does not serve");
+        shard.Nodes.Where(member => member != survivor).ToList().ForEach(static member => member.Kill9());
+        return client;
     }
 }

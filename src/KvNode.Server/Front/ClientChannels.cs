@@ -33,7 +33,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
 
     public LostChannels Lost => _lost ??= new LostChannels(session, this, messages);
 
-    public ShardFailures Failures => field ??= new ShardFailures(fronts, session, own, this, output);
+    public ShardFailures Failures => field ??= new ShardFailures(fronts, session, own, this, output, alarm);
 
     public ClientStalls Stalls { get; } = new(session);
 
@@ -57,8 +57,9 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     }
 
     /// <summary>Finds or opens a channel. No reply may be due on an earlier one to that shard.</summary>
+    /// <param name="triesOnce">One failed call is enough.</param>
     /// <returns>Null: no member answers, and <see cref="ShardFailures.Unreachable"/> says so.</returns>
-    public async ValueTask<ShardChannel?> OpenAsync(ulong shard, Purpose purpose = Purpose.Commands)
+    public async ValueTask<ShardChannel?> OpenAsync(ulong shard, Purpose purpose = Purpose.Commands, bool triesOnce = false)
     {
         if (Find(shard, purpose) is { } open)
         {
@@ -76,7 +77,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
             }
 
             var attempt = fronts.Links.ConnectAsync(shard, alarm.Loop);
-            var hasEnded = await TryWaitAsync(attempt, ProbeTime);
+            var hasEnded = await TryWaitAsync(attempt.WaitAsync(ProbeTime), shard) && attempt.IsCompleted;
             var hasFailed = hasEnded && await attempt is not null;
             if (hasFailed || !hasEnded)
             {
@@ -84,7 +85,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
             }
 
             // In an election some member takes the call.
-            if (hasFailed && Stalls.RisksRepeat)
+            if ((hasFailed && Stalls.RisksRepeat) || (triesOnce && (hasFailed || !hasEnded)) || Failures.GivesUp(shard))
             {
                 return null;
             }
@@ -212,6 +213,12 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
                 return arrival;
             }
 
+            if (Failures.GivesUp(channel.Shard))
+            {
+                channel.Close();
+                return Arrival.Closed;
+            }
+
             Blocked?.Look(channel, alarm);
             if (session.Info.Ended.IsCancellationRequested && (!session.Connection.IsDismissed || Blocked is not null))
             {
@@ -222,10 +229,16 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
         }
     }
 
-    /// <returns>False: the time is over.</returns>
-    private async ValueTask<bool> TryWaitAsync(Task task, TimeSpan time)
+    /// <summary>Waits for a task that needs a shard.</summary>
+    /// <returns>False: the front <see cref="ShardFailures.GivesUp"/> before its end.</returns>
+    public async ValueTask<bool> TryWaitAsync(Task task, ulong shard)
     {
-        await WaitAsync(task.WaitAsync(time));
+        alarm.SetAfter(task);
+        while (!task.IsCompleted && !Failures.GivesUp(shard))
+        {
+            await PauseAsync(awaited: null);
+        }
+
         return task.IsCompleted;
     }
 

@@ -23,6 +23,9 @@ internal sealed class ClientStalls(Session session)
     /// <summary>A write has run since the client's last pause, and a wait was long. If the client's timeout ended a further wait, that write would come again.</summary>
     public bool RisksRepeat => _hasWritten && HasStalled;
 
+    /// <summary>A write has left since the client's last pause. It may not have its reply yet.</summary>
+    public bool HasSentWrite { get; set; }
+
     private bool HasStalled => _hasStalled || PresentWait.TotalMilliseconds > FrontLimits.StallMilliseconds;
 
     /// <summary>Commands have come while the front was waiting for its client.</summary>
@@ -32,6 +35,7 @@ internal sealed class ClientStalls(Session session)
         _waitBeganMs = arrivedMs;
         _hasStalled = false;
         _hasWritten = false;
+        HasSentWrite = false;
     }
 
     /// <summary>A command or a run has its replies.</summary>

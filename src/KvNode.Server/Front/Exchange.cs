@@ -45,8 +45,8 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             }
 
             lastShard = shard;
-            var isDown = channels.Failures.MayBeDown(shard) && await channels.Failures.IsDownAsync(pipeline[i]);
-            var channel = isDown ? null : last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard);
+            var isDown = channels.Failures.MayBeDown(shard) && (IsTieBreaker(pipeline, i) || await channels.Failures.IsDownAsync(pipeline[i]));
+            var channel = isDown ? null : last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard, IsTieBreaker(pipeline, i));
             if (channel is null && channels.Blocked is { IsRepeated: true })
             {
                 throw new FrontClosedException("the shard of its blocked command has gone");
@@ -74,6 +74,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             throw new FrontClosedException("it has closed after a long wait, and may have sent its writes again");
         }
 
+        channels.Stalls.HasSentWrite |= pipeline[index].IsLogged;
         channels.FollowDatabase(channel);
         pipeline.Send(index, channel);
         if (channel.Shard != ShardRoutes.Own)
@@ -172,15 +173,17 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
         return used;
     }
 
+    private static bool IsTieBreaker(Pipeline pipeline, int index) => pipeline[index].IsPlainRead && ClientLibraries.IsTieBreaker(pipeline.ArgsOf(index));
+
     /// <summary>The requests so far need not wait for a shard that is down.</summary>
-    private ValueTask<ShardChannel?> OpenAsync(ulong shard)
+    private ValueTask<ShardChannel?> OpenAsync(ulong shard, bool triesOnce)
     {
         if (shard != ShardRoutes.Own && fronts.Links.Find(shard, channels.Loop) is null)
         {
             channels.Flush();
         }
 
-        return channels.OpenAsync(shard);
+        return channels.OpenAsync(shard, Purpose.Commands, triesOnce);
     }
 
     /// <returns>The first error among them; null: there is none, or the channel has closed.</returns>
@@ -319,7 +322,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
 
             var index = Math.Max(pipeline.CommittedIndexOf(oldest), channel.IdleIndex);
             var asking = LostWrites.AskAsync(fronts, channel.Shard, link, channel.End.Id, pipeline.OffsetOf(oldest), index);
-            if (await channels.WaitAsync(asking) is { } outcomes)
+            if (await channels.TryWaitAsync(asking, channel.Shard) && await asking is { } outcomes)
             {
                 TakeOutcomes(pipeline, writes, outcomes);
                 if (session.Client.IsTracking && writes.Any(i => pipeline[i].Fate == Fate.Answered))

@@ -144,7 +144,7 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
             var fate = pipeline[i].Fate;
             if (fate == Fate.Lost)
             {
-                pipeline.Answer(i, FailureOf(pipeline[i], FrontErrors.Unknown));
+                pipeline.Answer(i, FailureOf(pipeline[i], channels.Failures.LostWrite));
             }
             else if (fate == Fate.Overtaken && pipeline.ReplyOf(i).Span.StartsWith("-NOSCRIPT "u8))
             {

@@ -31,6 +31,8 @@ internal static class FrontErrors
 
     public static string Unreachable(string shard, string? problem) => $"SHARDDOWN Shard {shard} is unavailable: {problem ?? Silence}";
 
+    public static string Unanswered(string shard) => $"UNKNOWN shard {shard} has not answered in time, the write may or may not take effect";
+
     /// <summary>A shard's error in the words of the balancer port.</summary>
     /// <returns>Null: no library repeats a pipeline after this error.</returns>
     public static string? Reword(string shard, ReadOnlySpan<byte> error)

@@ -78,6 +78,9 @@ internal static class FrontLimits
     /// <summary>After a longer wait, a client that has closed has given up its remaining commands. The default timeouts of libraries are longer.</summary>
     public const int StallMilliseconds = 1000;
 
+    /// <summary>A front whose client has a timeout looks at a long wait so often.</summary>
+    public const int WaitLookMilliseconds = 150;
+
     /// <summary>A plain INFO shows counts of the other shards' keys that are at most so old, if they answer within <see cref="CountsWaitMilliseconds"/>.</summary>
     public const int CountsAgeMillisecondsMax = 1000;
 

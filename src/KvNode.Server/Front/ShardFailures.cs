@@ -7,20 +7,29 @@ namespace KvNode.Server.Front;
 /// <summary>Decides which of one client's requests fail for their shard, and with which error. The front's task.</summary>
 /// <remarks>A node that cannot serve closes its client, so that the client tries another node. Libraries send a whole pipeline again if the connection
 /// closes within it, but here its earlier writes may have run at healthy shards. So the front first answers all that the client has sent.</remarks>
-internal sealed class ShardFailures(Fronts fronts, Session session, ShardChannel own, ClientChannels channels, FrontOutput output)
+internal sealed class ShardFailures(Fronts fronts, Session session, ShardChannel own, ClientChannels channels, FrontOutput output, Alarm alarm)
 {
     // The own session has given an error after which it may end.
     private bool _hasOwnFailed;
     private bool _hasMetOwnOutage;
+    private long _nextLookMs;
 
-    /// <summary>The client's own session ends, because this node cannot serve. No further request runs, because a lost one may have been SELECT or AUTH.</summary>
-    public bool IsOwnSessionLost => _hasOwnFailed && (own.End.IsClosed || session.Connection.ClosesAfterReply || session.Connection.IsEnding);
+    // The shard for which the front has given up the client's pipeline.
+    private ulong? _abandoned;
+
+    /// <summary>The client's own session ends, because this node cannot serve or has <see cref="GivesUp">given up</see>. No further request runs, because a
+    /// lost one may have been SELECT or AUTH.</summary>
+    public bool IsOwnSessionLost =>
+        _abandoned is not null || (_hasOwnFailed && (own.End.IsClosed || session.Connection.ClosesAfterReply || session.Connection.IsEnding));
 
     /// <summary>The connection closes when all received commands have their replies.</summary>
     public bool IsSentAway => _hasMetOwnOutage || IsOwnSessionLost;
 
+    /// <summary>The error for a write whose outcome the front does not know.</summary>
+    public string LostWrite => _abandoned is { } shard ? FrontErrors.Unanswered(fronts.Routes.NameOf(shard)) : FrontErrors.Unknown;
+
     /// <summary>False: <see cref="IsDownAsync(Request)"/> need not be asked.</summary>
-    public bool MayBeDown(ulong shard) => _hasOwnFailed || fronts.Outages.Find(shard) is not null;
+    public bool MayBeDown(ulong shard) => _hasOwnFailed || _abandoned is not null || fronts.Outages.Find(shard) is not null;
 
     /// <inheritdoc cref="IsDownAsync(ulong, bool)"/>
     public ValueTask<bool> IsDownAsync(Request request)
@@ -57,10 +66,42 @@ internal sealed class ShardFailures(Fronts fronts, Session session, ShardChannel
         return isDown;
     }
 
+    /// <summary>The front asks before each wait for a shard. See <see cref="ClientLibraries.WaitAfterWrite"/>.</summary>
+    /// <remarks>A slow command at a shard that answers its probe is no reason to give up. The alarm wakes the caller, so that it asks again.</remarks>
+    /// <returns>True: the caller must not wait. The rest of the pipeline gets errors, and the connection then closes.</returns>
+    public bool GivesUp(ulong shard)
+    {
+        if (!channels.Stalls.HasSentWrite || channels.Blocked is not null || output.IsWithinReply || !fronts.Routes.IsSharded
+            || ClientLibraries.WaitAfterWrite(session.Info.LibraryName, fronts.Patience) is not { } bound)
+        {
+            return false;
+        }
+
+        var wait = channels.Stalls.PresentWait;
+        if (fronts.Outages.Find(shard) is not null && (wait >= bound || _abandoned is not null))
+        {
+            _abandoned ??= shard;
+            return true;
+        }
+
+        // One timer serves all waits of a busy client. It must not end before this time, or no further one would be set.
+        if (Environment.TickCount64 is var nowMs && nowMs >= _nextLookMs)
+        {
+            _nextLookMs = nowMs + (FrontLimits.WaitLookMilliseconds / 2);
+            alarm.SetAfter(TimeSpan.FromMilliseconds(FrontLimits.WaitLookMilliseconds));
+            if (wait >= bound / 2)
+            {
+                fronts.Outages.Suspect(shard, wait);
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>The error for a shard that is down, or to which no channel opens.</summary>
     public ReadOnlySpan<byte> Unreachable(ulong shard)
     {
-        var failed = IsOwnSessionLost ? ShardRoutes.Own : shard;
+        var failed = _abandoned ?? (IsOwnSessionLost ? ShardRoutes.Own : shard);
         return output.ErrorOfShards(FrontErrors.Unreachable(fronts.Routes.NameOf(failed), fronts.Outages.Find(failed)?.Problem));
     }
 

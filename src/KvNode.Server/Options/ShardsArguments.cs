@@ -56,6 +56,7 @@ internal sealed record ShardsArguments(ShardsOrder Order, string[] LoginFlags, s
         ],
         Details = "Without an action it shows the slots, members, sizes, backups and moves, and the exit code is 1 if a shard is down. "
             + "An action needs addresses with a host, and HOST:PORT takes TLS and the login from the first URL. "
+            + "Start each node with --meet wait. Plain clients use its --balancer-addr, where a load balancer checks /readyz of --http. "
             + "It prints its plan, and the exit code is 1 unless the work is done. After an interruption, run the same command again. "
             + $"{CliArguments.Login} See docs/shards.md.",
         Examples = ["shards 10.0.0.1:4920", "shards add 10.0.0.1:4920 10.0.0.4:4920 10.0.0.5:4920 10.0.0.6:4920", "shards drain --dry-run 10.0.0.4:4920"],

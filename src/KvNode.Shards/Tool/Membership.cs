@@ -35,7 +35,7 @@ internal sealed class Membership(NodeCalls calls, LayoutReader reader, Retries r
     {
         List<string> nodes = [.. shards.SelectMany(static shard => shard.Members).Select(static member => member.Address)];
         string[] notice = ["CLUSTER", "LEAVING", $"{ShardLimits.LeavingNoticeSeconds}"];
-        TellAndWait(nodes, notice, ShardLimits.BalancerWaitSeconds, "load balancers stop using the drained nodes");
+        TellAndWait(nodes, notice, ShardLimits.BalancerWaitSeconds, "load balancers that check /readyz stop using the drained nodes");
         TellAndWait(nodes, [.. notice, "CLOSE"], ShardLimits.ClosingWaitSeconds, "the drained nodes finish the clients of their balancer ports");
     }
 

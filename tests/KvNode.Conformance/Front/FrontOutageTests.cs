@@ -84,6 +84,30 @@ public sealed class FrontOutageTests
         Assert.Matches("'open'. -SHARDDOWN ", front.Next(2));
     }
 
+    /// <summary>The link to a frozen shard lasts far longer than these libraries wait.</summary>
+    [Theory]
+    [InlineData("go-redis(,go1.25)", "GET a", "-SHARDDOWN")]
+    [InlineData("redis-py", "INCR a", "-UNKNOWN shard")]
+    public void ALibraryThatRepeatsAfterItsTimeoutGetsItsErrorsFirst(string library, string atFrozenShard, string error)
+    {
+        using var shards = new ShardSet(2, static _ => [.. ShortWait, "--election-timeout", "60000"]);
+        var (front, name) = (shards.Front(0), NameOf(shards, 1));
+        front.Until("SET a 1; SET b 0", "+OK +OK");
+        Assert.Equal("+OK", front.Text("CLIENT", "SETINFO", "LIB-NAME", library));
+        shards.Nodes[1].Freeze();
+        front.ExpectMatch($"INCR b; {atFrozenShard}; INCR b", $"^:1 {error} .* -SHARDDOWN Shard {name} [^:]*:[^:]*$");
+        Assert.Empty(front.ReadToEnd());
+        shards.Front(0).Expect("GET b", "'1'");
+    }
+
+    [Fact]
+    public void TheHandshakeOfStackExchangeRedisWaitsForNoShard()
+    {
+        using var shards = new ShardSet(2, static _ => ["--leader-wait", "600000"]);
+        shards.Nodes[0].Kill9();
+        shards.Front(1).ExpectMatch("GET __Booksleeve_TieBreak; INCR a", "^-SHARDDOWN .* :1$");
+    }
+
     [Fact]
     public void AllWritesOfAClientThatClosesAtOnceAreStored()
     {
