@@ -19,6 +19,9 @@ public sealed class DrainedArchiveTests
         Assert.Equal("+OK", Moves.Move(a, b));
         Moves.WaitForEnd(sharded, a, "success");
         sharded.WaitUntil(() => Directory.GetFiles(archive, "*.bin", SearchOption.AllDirectories).Length == 2, "a full backup is missing");
+
+        // A history learns with its next upload that it is of a shard.
+        sharded.WaitUntil(() => Directory.GetFiles(archive, "shard", SearchOption.AllDirectories).Length == 2, "the note of a shard is missing");
         Assert.Equal(("OK", "OK"), (Ask(a, "SET", "bar", "before").Text, Ask(b, "SET", "foo", "before").Text));
         var before = $"{DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() + 1}";
         _ = Tool.RunOk(Repository.NodeBinary, ["shards", "drain", b.Advertised]);
