@@ -388,6 +388,14 @@ public sealed class StandInExportTests : IDisposable
     }
 
     [Fact]
+    public void TheFirstEvictionSaysHowTheLimitDiffersFromRediss()
+    {
+        using var node = Start("--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru");
+        Run([.. Enumerable.Range(0, 20).Select(static key => $"SET {key} {new string('x', 100_000)}")]);
+        Assert.Contains("Raise it to keep as many keys as Redis did", node.LogWith("keys are evicted"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void AnUnusedNodeWritesNoFileAndStillLoadsALaterOne()
     {
         using (var node = Start())
