@@ -62,17 +62,20 @@ public sealed class FrontQuorumTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void GoRedisGetsAllItsRepliesBeforeItsTimeout(bool isAtThatMember)
+    public void GoRedisGetsAllItsRepliesBeforeItsTimeout(bool isAtThatMember) => BusyMachine.RequireInTime(() =>
     {
         using var sharded = Start(leaderWaitMilliseconds: 10_000);
         using var client = EndQuorum(sharded, isAtThatMember, out _);
+        var clock = Stopwatch.StartNew();
         client.SendRaw(Encoding.ASCII.GetBytes($"CLIENT SETINFO LIB-NAME go-redis\r\nINCR {Healthy}\r\nINCR {Dead}\r\nINCR {Healthy}\r\n"));
         client.Flush();
         var replies = string.Join('\n', Enumerable.Range(0, 4).Select(_ => client.Read()));
+        var time = clock.Elapsed;
         Assert.Matches("^\\+OK\n:1\n-UNKNOWN shard .* has not answered in time.*\n-SHARDDOWN .*$", replies);
         Assert.Empty(client.ReadToEnd());
         Assert.Equal("1", Ask(sharded[1].Nodes[0], "GET", Healthy).Text);
-    }
+        return [new MeasuredTime("the replies, which are due after half of --leader-wait", time, TimeSpan.FromSeconds(9))];
+    });
 
     private static ShardedCluster Start(int leaderWaitMilliseconds)
     {

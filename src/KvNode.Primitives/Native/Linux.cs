@@ -156,6 +156,7 @@ public static class Linux
     public const int IPPROTO_TCP = 6;
     public const int TCP_USER_TIMEOUT = 18;
     public const int TCP_INFO = 11;
+    public const int offsetof_tcp_info__tcpi_last_data_recv = 52;
     public const int offsetof_tcp_info__tcpi_min_rtt = 148;
 
     /// <summary>As makedev(3), which is a macro in musl.</summary>

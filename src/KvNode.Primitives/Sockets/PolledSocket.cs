@@ -62,6 +62,9 @@ public sealed class PolledSocket
 
     public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
 
+    /// <inheritdoc cref="TcpTimes.SinceLastBytesOf"/>
+    public TimeSpan SinceLastBytes => TcpTimes.SinceLastBytesOf(_socket);
+
     /// <summary>An orderly end must go through <see cref="LingerAsync"/>. It turns false when the last byte of the other end is received.</summary>
     public bool Lingers { get; set; }
 

@@ -83,6 +83,8 @@ internal sealed class ClientFront : IFront
             }
             else if (!input.TryRead(out result))
             {
+                // The own session may take long to end.
+                await front.Output.FlushAsync();
                 return;
             }
 

@@ -1,4 +1,5 @@
 using KvNode.Server.Sessions;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Front;
 
@@ -8,7 +9,8 @@ namespace KvNode.Server.Front;
 internal sealed class ClientStalls(Session session)
 {
     private long _waitBeganMs = Environment.TickCount64;
-    private bool _hasStalled;
+    private long _sentAtMs;
+    private bool _hasStalled = HasLainUnread(session.Connection.Socket);
     private bool _hasWritten;
 
     /// <summary>The time since the client's commands have last made progress.</summary>
@@ -24,7 +26,10 @@ internal sealed class ClientStalls(Session session)
     public bool RisksRepeat => _hasWritten && HasStalled;
 
     /// <summary>A write has left since the client's last pause. It may not have its reply yet.</summary>
-    public bool HasSentWrite { get; set; }
+    public bool HasSentWrite { get; private set; }
+
+    /// <summary>The time since the last request has left. It is known only after a write.</summary>
+    public TimeSpan SinceSent => TimeSpan.FromMilliseconds(Environment.TickCount64 - _sentAtMs);
 
     private bool HasStalled => _hasStalled || PresentWait.TotalMilliseconds > FrontLimits.StallMilliseconds;
 
@@ -33,9 +38,18 @@ internal sealed class ClientStalls(Session session)
     public void Restart(long arrivedMs)
     {
         _waitBeganMs = arrivedMs;
-        _hasStalled = false;
+        _hasStalled = session.Connection.Socket is { HasPeerEnded: true } socket && HasLainUnread(socket);
         _hasWritten = false;
         HasSentWrite = false;
+    }
+
+    public void NoteSent(bool isWrite)
+    {
+        HasSentWrite |= isWrite;
+        if (HasSentWrite)
+        {
+            _sentAtMs = Environment.TickCount64;
+        }
     }
 
     /// <summary>A command or a run has its replies.</summary>
@@ -46,4 +60,7 @@ internal sealed class ClientStalls(Session session)
         _hasStalled |= nowMs - _waitBeganMs > FrontLimits.StallMilliseconds;
         _waitBeganMs = nowMs;
     }
+
+    /// <summary>The client has waited for this node itself, which was frozen, for example.</summary>
+    private static bool HasLainUnread(PolledSocket? socket) => socket?.SinceLastBytes.TotalMilliseconds > FrontLimits.StallMilliseconds;
 }

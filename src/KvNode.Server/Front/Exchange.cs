@@ -74,7 +74,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             throw new FrontClosedException("it has closed after a long wait, and may have sent its writes again");
         }
 
-        channels.Stalls.HasSentWrite |= pipeline[index].IsLogged;
+        channels.Stalls.NoteSent(pipeline[index].IsLogged);
         channels.FollowDatabase(channel);
         pipeline.Send(index, channel);
         if (channel.Shard != ShardRoutes.Own)

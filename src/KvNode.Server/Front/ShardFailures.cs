@@ -77,8 +77,10 @@ internal sealed class ShardFailures(Fronts fronts, Session session, ShardChannel
             return false;
         }
 
-        var wait = channels.Stalls.PresentWait;
-        if (fronts.Outages.Find(shard) is not null && (wait >= bound || _abandoned is not null))
+        // The client may have spent most of its wait on another shard.
+        var (wait, waitHere) = (channels.Stalls.PresentWait, channels.Stalls.SinceSent);
+        var isOver = wait >= bound && waitHere.TotalMilliseconds >= FrontLimits.WaitLookMilliseconds;
+        if (fronts.Outages.Find(shard) is not null && (isOver || _abandoned == shard))
         {
             _abandoned ??= shard;
             return true;
@@ -89,9 +91,9 @@ internal sealed class ShardFailures(Fronts fronts, Session session, ShardChannel
         {
             _nextLookMs = nowMs + (FrontLimits.WaitLookMilliseconds / 2);
             alarm.SetAfter(TimeSpan.FromMilliseconds(FrontLimits.WaitLookMilliseconds));
-            if (wait >= bound / 2)
+            if (waitHere >= bound / 2)
             {
-                fronts.Outages.Suspect(shard, wait);
+                fronts.Outages.Suspect(shard, waitHere);
             }
         }
 

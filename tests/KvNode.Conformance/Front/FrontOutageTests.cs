@@ -71,6 +71,27 @@ public sealed class FrontOutageTests
         shards.Front(0).Expect("GET b", "nil");
     }
 
+    /// <summary>One client has connected before the freeze, and one during it.</summary>
+    [Fact]
+    public void ANodeThatWasFrozenRunsNoWriteOfAClientThatHasClosedMeanwhile()
+    {
+        using var shards = new ShardSet(2);
+        var early = shards.Front(0);
+        early.Until("SET b 0", "+OK");
+        shards.Nodes[0].Freeze();
+        using var late = new RespClient(shards.FrontPort(0), RedisServers.Patience);
+        foreach (var client in (RespClient[])[early, late])
+        {
+            _ = client.Post("INCR b");
+            client.Socket.Shutdown(SocketShutdown.Send);
+        }
+
+        Thread.Sleep(1500);
+        shards.Nodes[0].Process.Signal(Posix.SignalContinue);
+        Assert.All([early, late], static client => Assert.Empty(client.ReadToEnd()));
+        shards.Front(0).Until("GET b", "'0'");
+    }
+
     /// <summary>The client's timeout would end a long wait, and its library would send the INCR again.</summary>
     [Fact]
     public void APipelineThatHasWrittenDoesNotWaitLongForAShardThatRefusesEachCall()

@@ -60,7 +60,7 @@ internal sealed class PeerDialer(TransportOptions options, NoticeBoard? board = 
                 ? await SecureAsync(socket, tls, target.Host, shaking.Token)
                 : new SocketChannel(socket);
             var peer = await PeerHandshake.CallAsync(channel, hello, options.Security, secret, () => passwords?.Invoke(hello) ?? [], shaking.Token);
-            channel.RoundTrip = TcpRoundTrip.ShortestOf(socket);
+            channel.RoundTrip = TcpTimes.ShortestRoundTripOf(socket);
             return (channel, peer);
         }
         catch (Exception failure)
