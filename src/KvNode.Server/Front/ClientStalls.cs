@@ -25,10 +25,10 @@ internal sealed class ClientStalls(Session session)
     /// <summary>A write has run since the client's last pause, and a wait was long. If the client's timeout ended a further wait, that write would come again.</summary>
     public bool RisksRepeat => _hasWritten && HasStalled;
 
-    /// <summary>A write has left since the client's last pause. It may not have its reply yet.</summary>
+    /// <summary>The client has sent a write since its last pause. That write may still wait for its turn.</summary>
     public bool HasSentWrite { get; private set; }
 
-    /// <summary>The time since the last request has left. It is known only after a write.</summary>
+    /// <summary>The time since the last request has left, or since its pipeline has begun. It is known only with a write.</summary>
     public TimeSpan SinceSent => TimeSpan.FromMilliseconds(Environment.TickCount64 - _sentAtMs);
 
     private bool HasStalled => _hasStalled || PresentWait.TotalMilliseconds > FrontLimits.StallMilliseconds;
@@ -43,9 +43,10 @@ internal sealed class ClientStalls(Session session)
         HasSentWrite = false;
     }
 
-    public void NoteSent(bool isWrite)
+    /// <summary>A pipeline begins, or one of its requests leaves.</summary>
+    public void NoteSent(bool hasWrite)
     {
-        HasSentWrite |= isWrite;
+        HasSentWrite |= hasWrite;
         if (HasSentWrite)
         {
             _sentAtMs = Environment.TickCount64;

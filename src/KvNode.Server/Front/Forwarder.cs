@@ -13,6 +13,9 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
         Patience? patience = null;
         var triedEnd = 0;
         var sentEnd = 0;
+
+        // A write that began just before its client's timeout would run twice too.
+        channels.Stalls.NoteSent(HasWrite(pipeline));
         for (var next = 0; FindChannelLacking(pipeline, ref next) is { } shard;)
         {
             _ = await channels.OpenAsync(shard);
@@ -66,6 +69,19 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
                 }
             }
         }
+    }
+
+    private static bool HasWrite(Pipeline pipeline)
+    {
+        foreach (ref var request in pipeline.Requests)
+        {
+            if (request.IsLogged)
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     private static bool AreAnswered(Pipeline pipeline, int first, int end)

@@ -57,7 +57,7 @@ internal sealed class ShardFailures(Fronts fronts, Session session, ShardChannel
         if (outage.TimeUntilDown is { Ticks: > 0 } left)
         {
             channels.Flush();
-            await channels.WaitAsync(Task.Delay(left, outage.Ended));
+            _ = await channels.TryWaitAsync(Task.Delay(left, outage.Ended), shard);
         }
 
         // A client that has connected since then knows no other node, and keeps its connection for the healthy shards.

@@ -121,6 +121,19 @@ public sealed class FrontOutageTests
         shards.Front(0).Expect("GET b", "'1'");
     }
 
+    /// <summary>The wait for the dead shard could end a moment before the library's timeout.</summary>
+    [Fact]
+    public void NoWriteOfSuchALibraryBeginsLate() => BusyMachine.RequireInTime(() =>
+    {
+        using var shards = new ShardSet(2, static _ => ["--leader-wait", "4000"]);
+        var front = shards.Front(0);
+        Assert.Equal("+OK", front.Text("CLIENT", "SETINFO", "LIB-NAME", "go-redis"));
+        shards.Nodes[1].Kill9();
+        var clock = Stopwatch.StartNew();
+        front.ExpectMatch("INCR b; INCR a", "^(-SHARDDOWN .*|:1) -SHARDDOWN ");
+        return [new MeasuredTime("the replies, which are due after half of --leader-wait", clock.Elapsed, TimeSpan.FromSeconds(3.5))];
+    });
+
     [Fact]
     public void TheHandshakeOfStackExchangeRedisWaitsForNoShard()
     {
