@@ -35,7 +35,10 @@ public sealed class DrainedArchiveTests
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", archive, "--all-shards", "--to-time", before, "--data", directory.Sub("shards")]);
         Assert.Contains("restored 2 keys", Tool.RunOk(Repository.NodeBinary, ["restore", archive, "--data", directory.Sub("one")]).Text, StringComparison.Ordinal);
         Assert.EndsWith("\nsound\n", Tool.RunOk(Repository.NodeBinary, ["check", archive]).Text, StringComparison.Ordinal);
-        Assert.Matches("after(.|\n)*before", Tool.RunOk(Repository.NodeBinary, ["log", archive, "--key", "foo", "--values"]).Text);
+
+        // Either shard may have begun its history first.
+        var writes = Tool.RunOk(Repository.NodeBinary, ["log", archive, "--key", "foo", "--values"]).Text;
+        Assert.All(["before", "after"], value => Assert.Contains($"SET \"foo\" \"{value}\"", writes, StringComparison.Ordinal));
 
         (a, b) = (sharded[0].StartOn(directory.Sub($"shards/{names[0]}")), sharded[1].StartOn(directory.Sub($"shards/{names[1]}")));
         sharded.WaitUntil(() => !Meet(b, a).IsError, "the restored shards do not meet");
