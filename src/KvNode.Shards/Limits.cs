@@ -93,7 +93,7 @@ internal static class ShardLimits
     /// <summary>A drain waits so long after CLUSTER LEAVING. The default health checks of HAProxy and of the chart take 6 seconds.</summary>
     public const int BalancerWaitSeconds = 10;
 
-    /// <summary>It waits so long after the option CLOSE, for the pipelines that have begun. A node finds its idle clients within a second.</summary>
+    /// <summary>A drain waits so long after CLUSTER LEAVING with CLOSE, for the pipelines that have begun. A node finds its idle clients within a second.</summary>
     public const int ClosingWaitSeconds = 3;
 
     /// <summary>The nodes are ready again after so long, if their shard is not removed.</summary>

@@ -222,8 +222,9 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
         }
 
         var isOfSlot = crossing is Crossing.OneSlot or Crossing.Messages or Crossing.Anchor || crossing.MaySplit;
+        // A command that shards would split runs alone also without them, because the first shard may come while it is on its way.
         if (isOfSlot && front.Caching.Length == 0 && spec.Wait?.TryReadTime(args, out _) != true
-            && TryMakeRequest(spec, args, out var request, out var keys) && !WouldSplit(spec, keys))
+            && TryMakeRequest(spec, args, out var request, out var keys) && !CrossingRules.Splits(spec, keys))
         {
             _ = _pipeline.Add(request, args.Raw);
             return Step.Next;
@@ -234,9 +235,6 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     }
 
     private static Crossing CrossingOf(CommandSpec spec, CommandArgs args) => RevisionCommands.IsScript(spec, args) ? Crossing.Scripts : spec.Crossing;
-
-    /// <summary>Shards would split the command. Without them it runs alone too, because the first one may come while it is on its way.</summary>
-    private static bool WouldSplit(CommandSpec spec, in CallKeys keys) => CrossingRules.Splits(spec, keys);
 
     /// <returns>False: its keys have several slots.</returns>
     private bool TryMakeRequest(CommandSpec spec, CommandArgs args, out Request request, out CallKeys keys)
@@ -304,7 +302,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     {
         var spec = command.Spec;
         var isWhole = TryMakeRequest(spec, command.Args, out var request, out var keys);
-        if (isWhole && WouldSplit(spec, keys) && front.Caching.Length == 0)
+        if (isWhole && CrossingRules.Splits(spec, keys) && front.Caching.Length == 0)
         {
             var reply = await front.AskAsync(request, command.Raw);
             if (reply.AsSpan().StartsWith("-CROSSSLOT "u8) && front.Routes.IsSharded)

@@ -104,7 +104,7 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>Set when nobody takes the replies any more.</summary>
     public CancellationToken Gone => _gone.Token;
 
-    /// <summary>It was stopped, dismissed or cut off.</summary>
+    /// <summary>The connection was stopped, dismissed or cut off.</summary>
     public bool IsEnding => _stopping || IsDismissed || Output.Closed;
 
     /// <summary>See <see cref="Dismiss"/>. Any thread.</summary>

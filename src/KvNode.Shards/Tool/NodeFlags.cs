@@ -8,7 +8,7 @@ internal sealed record NodeFlags(string Address, string Archive)
 
     public bool HasMeet { get; private init; }
 
-    /// <summary>It has a <c>--backup-key-file</c>. No reply shows which key that is.</summary>
+    /// <summary>The node has a <c>--backup-key-file</c>. No reply shows which key that is.</summary>
     public bool HasKey { get; private init; }
 
     /// <summary>The address of a client that has used a spread key at its data port. Empty: none has. Null: the node does not note that.</summary>

@@ -31,7 +31,7 @@ internal struct Request()
 
     public ulong Shard { get; set; }
 
-    /// <summary>It has no slot, and still needs the state of its shard. Other requests without a slot concern only the node or the connection.</summary>
+    /// <summary>The request has no slot, and still needs the state of its shard. Other requests without a slot concern only the node or the connection.</summary>
     public bool IsForShard { get; init; }
 
     public bool IsWrite { get; set; }

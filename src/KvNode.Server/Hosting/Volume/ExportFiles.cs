@@ -137,8 +137,6 @@ internal sealed class ExportFiles
             string[] foreign = [.. appended.Concat(dump).Where(path => !_loaded.Describes(own, path))];
             Array.ForEach(foreign, RequireUnchanged);
 
-            // The append-only files are of use only together. Redis's dump goes into the same folder, even if a later export replaces it.
-            var hasForeignAppended = appended.Intersect(foreign, StringComparer.Ordinal).Any();
             List<Staged> staged = targets.HasFlag(ExportTargets.AppendOnly) ? StageAppended(draft, hash, number, increment, targets) : [];
             if (targets.HasFlag(ExportTargets.Dump))
             {
@@ -146,7 +144,7 @@ internal sealed class ExportFiles
             }
 
             TakeMode(staged, dump.Concat(appended).FirstOrDefault());
-            Keep(foreign, hasForeignAppended ? [.. appended.Union(File.Exists(Dump) && !_loaded.Describes(own, Dump) ? [Dump] : [], StringComparer.Ordinal)] : foreign);
+            Keep(foreign, ListKept(foreign, appended, own));
             Switch(staged, increment, outdated: [.. appended.Except([_appended.Manifest, _appended.Single], StringComparer.Ordinal)], Note with { Cluster = cluster, Files = own });
             return [.. staged.Where(file => file.Hash == hash).Select(static file => file.Target)];
         }
@@ -241,7 +239,7 @@ internal sealed class ExportFiles
         return Convert.ToHexStringLower(hash.GetCurrentHash());
     }
 
-    /// <summary>It takes the writes while the base is written, so that they need not wait in memory.</summary>
+    /// <summary>The new increment takes the writes while the base is written, so that they need not wait in memory.</summary>
     private IncrementFile CreateIncrement(long number)
     {
         var (folder, target) = _appended.IsSingle ? (_directory, _appended.Single) : (CreateFolder(), _appended.IncrementOf(number));
@@ -297,6 +295,19 @@ internal sealed class ExportFiles
             DumpFile.Copy(source, target, _roomIn(Path.GetDirectoryName(target)!));
             File.SetLastWriteTimeUtc(target, File.GetLastWriteTimeUtc(source));
         }
+    }
+
+    /// <summary>The append-only files are of use only together. Redis's dump goes into the same folder, even if a later export replaces it.</summary>
+    /// <param name="own">The lines of this cluster's exports.</param>
+    private string[] ListKept(string[] foreign, string[] appended, string[] own)
+    {
+        if (!appended.Intersect(foreign, StringComparer.Ordinal).Any())
+        {
+            return foreign;
+        }
+
+        var hasForeignDump = File.Exists(Dump) && !_loaded.Describes(own, Dump);
+        return hasForeignDump ? [.. appended.Union([Dump], StringComparer.Ordinal)] : appended;
     }
 
     /// <summary>Gives the files a second name, in a folder on which Redis can start.</summary>

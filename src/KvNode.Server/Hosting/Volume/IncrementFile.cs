@@ -120,7 +120,7 @@ internal sealed class IncrementFile : IDisposable
         }
     }
 
-    /// <summary>It may block, and writes do not wait for it.</summary>
+    /// <summary>Makes the appended pieces durable. The call may block, and writes do not wait for it.</summary>
     public void Sync()
     {
         try

@@ -284,8 +284,13 @@ internal sealed class RdbExport : IRdbExport
         }
     }
 
-    private ExportTargets FindDue() =>
-        (_schedule.IsDue(Points, _node.Stats.Entries.UnsavedChanges) ? Dump : ExportTargets.None) | (_node.Status.LeaderId != 0 ? DueAppended : ExportTargets.None);
+    private ExportTargets FindDue()
+    {
+        var dump = _schedule.IsDue(Points, _node.Stats.Entries.UnsavedChanges) ? Dump : ExportTargets.None;
+
+        // A new increment may need an entry of the log, and so a leader.
+        return _node.Status.LeaderId == 0 ? dump : dump | DueAppended;
+    }
 
     /// <summary>The caller holds the lock.</summary>
     /// <param name="ended">Runs under the lock, whatever the outcome.</param>
