@@ -7,6 +7,7 @@ REPS=${REPS:-3}
 GATE_NS=${GATE_NS:-150}
 GATE_SECONDS=${GATE_SECONDS:-1000000}
 VALUE_BYTES=${VALUE_BYTES:-100}
+PORTS=${PORTS:-20000-29999} # below the ports the system gives to clients
 work=$(mktemp -d)
 results=$work/results.csv
 gate_spent=0
@@ -54,7 +55,7 @@ trap cleanup EXIT
 free_port() {
     local p
     while :; do
-        p=$((20000 + RANDOM % 10000)) # below the ports the system gives to clients
+        p=$((${PORTS%-*} + RANDOM % (${PORTS#*-} - ${PORTS%-*} + 1)))
         [[ " ${port[*]} " = *" $p "* ]] && continue
         (exec 3<>"/dev/tcp/127.0.0.1/$p") 2>/dev/null || { echo "$p"; return; }
     done

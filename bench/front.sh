@@ -35,30 +35,10 @@ KEYS=${SIZES##* }
 # shellcheck source=bench/stores.sh
 . bench/stores.sh
 
-shards="shard-1 shard-2 shard-3"
+shards="shard-1 shard-2 shard-3" # the third has the tag {a}
 group[all]=$shards
 group[both]="shard-1 shard-3"
 value=$(printf "%${VALUE_BYTES}s" | tr ' ' x)
-
-is_ready() { ask "$1" dbsize >/dev/null 2>&1; } # node
-
-knows_all() { [ "$(ask "$1" cluster nodes | grep -c 'connected [0-9]')" = 3 ]; } # node
-
-# The third shard has the tag {a}. The balancer port of shard-N has the name front-N.
-start_shards() {
-    local i
-    for i in 1 2 3; do
-        port[shard-$i]=$(free_port)
-        port[front-$i]=$(free_port)
-        launch "shard-$i" "${program[kvnode]}" --addr "127.0.0.1:${port[shard-$i]}" --balancer-addr "127.0.0.1:${port[front-$i]}" \
-            --data "$work/shard-$i" --cluster-mode
-        await "the start of shard-$i" is_ready "shard-$i"
-        ask "shard-$i" cluster addslotsrange $(((i - 1) * 16384 / 3)) $((i * 16384 / 3 - 1)) >/dev/null
-        [ "$i" = 1 ] || ask "shard-$i" cluster meet 127.0.0.1 "${port[shard-1]}" >/dev/null
-    done
-    for i in 1 2 3; do await "the meeting of shard-$i" knows_all "shard-$i"; done
-    for i in 1 2 3; do await "the start of front-$i" is_ready "front-$i"; done
-}
 
 set_loose() { ask front-1 config set loose-keys "$1" >/dev/null; } # prefixes
 
@@ -218,7 +198,9 @@ check_words "forward pipeline page follow move" "$parts"
 SERVERS=kvnode
 set_up pivot counting
 c_tools
-[ "$parts" = move ] || start_shards
+program[shard]=${program[kvnode]}
+data=$work # the shards begin empty
+[ "$parts" = move ] || start_three_shards shard front
 row "three shards" result
 row --- ---
 for part in $parts; do "measure_$part"; done

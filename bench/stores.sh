@@ -213,6 +213,26 @@ start_server() { # server
     find_roles "$1"
 }
 
+is_ready() { ask "$1" dbsize >/dev/null 2>&1; } # node
+
+knows_all() { [ "$(ask "$1" cluster nodes | grep -c 'connected [0-9]')" = 3 ]; } # node
+
+# Starts the nodes SERVER-1 to SERVER-3, each a shard. Their balancer ports have the names FRONT-1 to FRONT-3.
+start_three_shards() { # server front [flag...]
+    local i
+    for i in 1 2 3; do
+        port[$1-$i]=$(free_port)
+        port[$2-$i]=$(free_port)
+        launch "$1-$i" "${program[$1]}" --addr "127.0.0.1:${port[$1-$i]}" --balancer-addr "127.0.0.1:${port[$2-$i]}" \
+            --data "$(directory "$1-$i")" --cluster-mode "${@:3}"
+        await "the start of $1-$i" is_ready "$1-$i"
+        ask "$1-$i" cluster addslotsrange $(((i - 1) * 16384 / 3)) $((i * 16384 / 3 - 1)) >/dev/null
+        [ "$i" = 1 ] || ask "$1-$i" cluster meet 127.0.0.1 "${port[$1-1]}" >/dev/null
+    done
+    for i in 1 2 3; do await "the meeting of $1-$i" knows_all "$1-$i"; done
+    for i in 1 2 3; do await "the start of $2-$i" is_ready "$2-$i"; done
+}
+
 stop_server() { # server
     local node
     for node in $(nodes "$1"); do [ -z "${pid[$node]:-}" ] || stop "$node" TERM; done
