@@ -11,7 +11,15 @@ public sealed class InlineItemsTests : IDisposable
     private static readonly ValueLayout Maps = new((ValueKind)1) { ItemKinds = "m", Packing = ItemPacking.ByName };
     private static readonly ValueLayout Rows = new((ValueKind)2) { ItemKinds = "l", MetadataBytes = 8, Packing = ItemPacking.Numbered };
     private static readonly ValueLayout Pairs = new((ValueKind)4) { ItemKinds = "ms", Packing = ItemPacking.ByValue };
-    private static readonly ValueLayouts Layouts = new(Maps, Rows, Pairs);
+    private static readonly ValueLayout TimedMaps = new(ItemTimes.Tag)
+    {
+        PlainTag = Maps.Tag,
+        ItemKinds = ItemTimes.Kinds,
+        MetadataBytes = ItemTimes.MetadataBytes,
+        Packing = ItemPacking.Timed,
+    };
+
+    private static readonly ValueLayouts Layouts = new(Maps, Rows, Pairs, TimedMaps);
 
     private readonly DiskTestDirectory _directory = new();
     private readonly Store _store;
@@ -56,7 +64,7 @@ public sealed class InlineItemsTests : IDisposable
     [InlineData(1, 271, false)]
     public void ACommandAndAnInstallPutTheSameCollectionsInline(int fields, int valueBytes, bool isInline)
     {
-        Write(view => Set(view, "map", [.. Enumerable.Range(0, fields).Select(i => ($"{i:x2}", new string('v', valueBytes)))]));
+        Write(view => Set(view, "map", Fields(fields, valueBytes)));
         foreach (var isSecondLevel in (bool[])[false, true])
         {
             using (var target = Open($"{isSecondLevel}"))
@@ -70,6 +78,102 @@ public sealed class InlineItemsTests : IDisposable
             Assert.Empty(Store.Verify(Path.Combine(_directory.Path, $"{isSecondLevel}"), Layouts).Findings);
         }
     }
+
+    // The key has 3 bytes, and an entry 3 or 4 more than its value.
+    [Theory]
+    [InlineData(StoreLimits.WholeInlineItemsMax, 0, 0, true)]
+    [InlineData(StoreLimits.WholeInlineItemsMax + 1, 0, 0, false)]
+    [InlineData(20, 96, 89, true)]
+    [InlineData(20, 96, 90, false)]
+    public void FromLevel7OnACollectionThatIsWrittenWholeHasALongerHead(int fields, int valueBytes, int lastBytes, bool isInline)
+    {
+        WriteAtLevel7(view => Set(view, "map", [.. Fields(fields - 1, valueBytes), ("zz", new string('v', lastBytes))]));
+        foreach (var isSeventhLevel in (bool[])[false, true])
+        {
+            using (var target = Open($"{isSeventhLevel}"))
+            {
+                Install(target, isSecondLevel: true, isSeventhLevel);
+                Assert.Equal((isInline, isInline && isSeventhLevel), (IsInline(_store, "map"), IsInline(target, "map")));
+                Assert.Equal(_store.ComputeDigest(), target.ComputeDigest());
+            }
+
+            Assert.Empty(Store.Verify(Path.Combine(_directory.Path, $"{isSeventhLevel}"), Layouts).Findings);
+        }
+    }
+
+    [Fact]
+    public void TheLongestHeadLiesInALeaf()
+    {
+        const int Keys = 100;
+        WriteAtLevel7(static view =>
+        {
+            view.Database = 20;
+            for (var key = 0; key < Keys; key++)
+            {
+                Set(view, $"k{key:x2}", [.. Fields(19, 96), ("zz", new string('v', 89))]);
+                Assert.True(view.SetExpiry(Encoding.ASCII.GetBytes($"k{key:x2}"), 1L << 40));
+                Assert.True(ValueHead.IsInline(Convert.FromHexString(Stored(view, $"k{key:x2}"))));
+            }
+        });
+        _store.Checkpoint();
+        using var view = _store.OpenView();
+        Assert.InRange(view.Layers.Disk.LiveBytes, Keys * 2000, Keys * 3000);
+    }
+
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(1, false)]
+    [InlineData(19, false)]
+    [InlineData(20, true)]
+    public void ALongHeadStaysForARemovalAndForAWriteOfHalfOfIt(int written, bool isInline)
+    {
+        WriteAtLevel7(static view => Set(view, "map", Fields(41, 20)));
+        WriteAtLevel7(static view =>
+        {
+            var map = new Collection(view, "map"u8, Maps.Tag);
+            Assert.True(map.Delete(Collection.Member, "28"u8));
+            map.Save();
+        });
+        WriteAtLevel7(view => Set(view, "map", Fields(written, 20)));
+        using var view = _store.OpenView();
+        Assert.Equal((isInline, 40), (IsInline(_store, "map"), view.CountItems("map"u8)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void FromLevel7OnTimesFollowTheEntries(bool isSeventhLevel)
+    {
+        Write(view =>
+        {
+            view.UsesSeventhLevelForms = isSeventhLevel;
+            SetWithTime(view, "map", "b", timeMs: 0x77, ("b", "2"), ("a", "1"));
+        });
+        using var target = Open("other");
+        Install(target, isSecondLevel: true, isSeventhLevel);
+        Assert.Equal((isSeventhLevel, isSeventhLevel), (IsInline(_store, "map"), IsInline(target, "map")));
+        using var view = target.OpenView();
+        var expected = "26 0000000000000001 05 0000000000000000 0000000000000077 0000000000000077 0000000000000002 0000000000000001 113161 113262 0000000000000000 0000000000000077";
+        Assert.Equal(isSeventhLevel, Stored(view, "map") == expected.Replace(" ", ""));
+    }
+
+    /// <summary>The buffer reuses the memory of long values that their own batch has replaced, and the count of keys looks back at their heads.</summary>
+    [Fact]
+    public void TheCountOfKeysLooksBackAtALongHeadWithTimes() => WriteAtLevel7(static view =>
+    {
+        for (var i = 0; i < 200; i++)
+        {
+            view.BeginCommand();
+            _ = view.Remove("map"u8);
+            SetWithTime(view, "map", "00", timeMs: 0x77, Fields(40, 20));
+            Assert.True(ValueHead.IsInline(Convert.FromHexString(Stored(view, "map"))));
+            var sequence = view.Sequence;
+            view.SetString("map"u8, new byte[100_000]);
+            view.BeginCommand();
+            Assert.True(view.Layers.TryGetKey(0, "map"u8, sequence, out var stored));
+            Assert.Equal(1, TimedIndex.CountOf(stored).Keys);
+        }
+    });
 
     [Theory]
     [InlineData(false, Layout.FirstLevel)]
@@ -220,6 +324,29 @@ public sealed class InlineItemsTests : IDisposable
         Assert.Equal(isSound ? 0 : 1, Store.Verify(directory, Layouts).Findings.Count);
     }
 
+    [Theory]
+    [InlineData("05", "0000000000000002", "0000000000000077", null)]
+    [InlineData("04", "0000000000000002", "0000000000000077", "malformed")]
+    [InlineData("05", "0000000000000002", "0000000000000078", "malformed")]
+    [InlineData("05", "0000000000000001", "0000000000000077", "malformed")]
+    [InlineData("05", "0000000000000003", "0000000000000077", "does not know")]
+    public void ACheckFindsTimesThatContradictTheirHead(string items, string members, string time, string? finding)
+    {
+        var directory = Path.Combine(_directory.Path, "other");
+        using (var disk = DiskKeyspace.Open(NamedState.FilesOf(directory), new DiskOptions()))
+        {
+            using var writer = disk.BeginWrite();
+            var metadata = $"0000000000000000 0000000000000077 0000000000000077 {members} 0000000000000001";
+            writer.PutStored(0, "map"u8, Convert.FromHexString($"26 0000000000000001 {items} {metadata} 113161 113262 0000000000000000 {time}".Replace(" ", "")));
+            writer.SetCount(1);
+            writer.Commit();
+        }
+
+        // The index of such keys is missing here.
+        var findings = Store.Verify(directory, Layouts).Findings.Where(static line => !line.Contains("index", StringComparison.Ordinal)).ToArray();
+        Assert.True(finding is null ? findings is [] : findings.Any(line => line.Contains(finding, StringComparison.Ordinal)), string.Join('\n', findings));
+    }
+
     private static void Set(WriteView view, string key, params (string Name, string Value)[] items)
     {
         using var map = view.Map(Encoding.ASCII.GetBytes(key));
@@ -227,6 +354,25 @@ public sealed class InlineItemsTests : IDisposable
         {
             _ = map.Set(Encoding.ASCII.GetBytes(name), Encoding.ASCII.GetBytes(value));
         }
+    }
+
+    private static (string Name, string Value)[] Fields(int count, int valueBytes) => [.. Enumerable.Range(0, count).Select(i => ($"{i:x2}", new string('v', valueBytes)))];
+
+    private static void SetWithTime(WriteView view, string key, string member, long timeMs, params (string Name, string Value)[] items)
+    {
+        var map = new Collection(view, Encoding.ASCII.GetBytes(key), Maps.Tag);
+        foreach (var item in items)
+        {
+            _ = map.Put(Collection.Member, Encoding.ASCII.GetBytes(item.Name), Encoding.ASCII.GetBytes(item.Value));
+        }
+
+        var name = Encoding.ASCII.GetBytes(member);
+        var time = ItemTimes.WriteNumber(new byte[sizeof(long)], timeMs);
+        map.SetTimes(new ItemTimes(timeMs, timeMs, map.Items, Timed: 1));
+        map.Put(ItemTimes.ByMember, name, time, isNew: true);
+        map.Put(ItemTimes.ByTime, [.. time, .. name], default, isNew: true);
+        map.Put(ItemTimes.CountByTime, time, ItemTimes.WriteNumber(new byte[sizeof(long)], 1), isNew: true);
+        map.Save();
     }
 
     private static void PutRows(WriteView view, long first, params long[] numbers)
@@ -266,12 +412,18 @@ public sealed class InlineItemsTests : IDisposable
         write(view);
     });
 
-    private void Install(Store target, bool isSecondLevel)
+    private void WriteAtLevel7(Action<WriteView> write) => Write(view =>
+    {
+        view.UsesSeventhLevelForms = true;
+        write(view);
+    });
+
+    private void Install(Store target, bool isSecondLevel, bool isSeventhLevel = false)
     {
         using var view = _store.OpenView();
         var header = new SnapshotHeader(view.Index, view.Term, view.ClockMs, view.Revision, []);
         using var stream = new SnapshotStream(header, new StoreRecordSource(view));
-        using var install = StoreInstall.Begin(target, NamedState.Manifest(header) with { UsesSecondLevelForms = isSecondLevel });
+        using var install = StoreInstall.Begin(target, NamedState.Manifest(header) with { UsesSecondLevelForms = isSecondLevel, UsesSeventhLevelForms = isSeventhLevel });
         NamedState.Feed(install, SnapshotSupport.ReadAll(stream, 1000));
         install.Commit();
     }

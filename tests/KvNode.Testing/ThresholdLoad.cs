@@ -21,6 +21,9 @@ public sealed class ThresholdLoad(Random random)
 
     // An inline head has 128 entries or 512 bytes. Draws use ranks beyond 1,024 items, and ranges beyond 4,096. PDEL has 1,024 single tombstones.
     private static readonly int[] Counts = [2, 20, 50, 128, 128, 1024, 1280, 4096];
+
+    // A head that one command writes has 255 items, of which a sorted set needs two for a member, or about 2,000 bytes.
+    private static readonly int[] WholeCounts = [60, 95, 127, 148, 255];
     private static readonly int[] KeyCounts = [1024, 1024, 2048, 10_240];
 
     // An inline entry has 270 bytes, a key of LMDB 511, and a name of cluster level 1 has 65,536.
@@ -74,6 +77,10 @@ public sealed class ThresholdLoad(Random random)
             10 or 11 => Filling("ZADD", 'z', count, words: 2),
             12 or 13 => Filling("RPUSH", 'l', count, words: 1),
             14 or 15 => ["RENAME", Key(type), Key(type)],
+            16 or 17 => Whole("HSET", 'h', words: 2),
+            18 or 19 => Whole("SADD", 's', words: 1),
+            20 or 21 => Whole("ZADD", 'z', words: 2),
+            22 or 23 => Whole("RPUSH", 'l', words: 1),
             _ => NextPlain(),
         };
     }
@@ -109,6 +116,13 @@ public sealed class ThresholdLoad(Random random)
 
     private string[] Filling(string command, char type, int count, int words) =>
         ["EVAL", Fill, "0", command, Key(type), $"{count}", $"{(count < 100 ? 5 * random.Next(3) : 0)}", $"{words}"];
+
+    private string[] Whole(string command, char type, int words)
+    {
+        var padding = new string('.', 5 * random.Next(3));
+        var items = Enumerable.Range(1, Near(WholeCounts)).SelectMany(i => words == 1 ? (string[])[padding + i] : [$"{i}", padding + i]);
+        return ScriptOf([["DEL", $"{type}0"], [command, $"{type}0", .. items]]);
+    }
 
     private string[] OfString(string key) => random.Next(10) switch
     {

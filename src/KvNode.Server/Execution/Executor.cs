@@ -161,6 +161,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         view.UsesSecondLevelForms = stamp.Level >= ClusterLevel.Second;
         view.UsesFourthLevelForms = stamp.Level >= ClusterLevel.Fourth;
         view.UsesFifthLevelForms = stamp.Level >= ClusterLevel.Fifth;
+        view.UsesSeventhLevelForms = stamp.Level >= ClusterLevel.Seventh;
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);

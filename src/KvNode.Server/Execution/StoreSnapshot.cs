@@ -66,6 +66,7 @@ internal sealed class StoreRestore(StoreInstall install, Action installed) : ISn
             UsesSecondLevelForms = meta.Level >= ClusterLevel.Second,
             UsesFourthLevelForms = meta.Level >= ClusterLevel.Fourth,
             UsesFifthLevelForms = meta.Level >= ClusterLevel.Fifth,
+            UsesSeventhLevelForms = meta.Level >= ClusterLevel.Seventh,
         };
         return new StoreRestore(StoreInstall.Begin(store, manifest), installed);
     }

@@ -27,6 +27,13 @@ public static class StoreLimits
     /// <summary>Most fields, members or elements there.</summary>
     public const int InlineEntriesMax = 128;
 
+    /// <summary>From cluster level 7 on, the same for a collection that a command writes whole. Its key, metadata and order count too. The rest of
+    /// the record has up to 41 bytes, and LMDB gives a record of more than 2,038 a page of 4 KiB for itself. PERSISTED: no head has more.</summary>
+    public const int WholeInlineBytesMax = 1996;
+
+    /// <summary>Most items of all kinds there. The head has one byte for their number, and no price of a rank depends on the form of so few.</summary>
+    public const int WholeInlineItemsMax = byte.MaxValue;
+
     /// <summary>Most bytes of inline items that one batch writes and then replaces. Collections that it changes again after that get records.</summary>
     public const int ReplacedInlineBytesMax = 16 * 1024 * 1024;
 

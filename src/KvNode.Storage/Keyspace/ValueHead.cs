@@ -77,7 +77,7 @@ internal static class ValueHead
     public static bool HasItemTimes(ReadOnlySpan<byte> stored) => Kind(stored) == ItemTimes.Tag;
 
     /// <summary>Of a value that <see cref="HasItemTimes"/>.</summary>
-    public static ItemTimes Times(ReadOnlySpan<byte> stored) => ItemTimes.Read(Payload(stored)[IdAndCountBytes..]);
+    public static ItemTimes Times(ReadOnlySpan<byte> stored) => ItemTimes.Read(Payload(stored)[MetadataAt(stored)..]);
 
     /// <summary>The value is a collection that has its items in its head, and no id.</summary>
     public static bool IsInline(ReadOnlySpan<byte> stored) => (stored[0] & InlineFlag) != 0 && Kind(stored) != ValueKind.String;
@@ -109,7 +109,7 @@ internal static class ValueHead
         (stored[0] & ExpiryFlag) != 0 && BinaryPrimitives.ReadInt64BigEndian(stored[ShortBytes..]) <= clockMs;
 
     public static KeyInfo Info(ReadOnlySpan<byte> stored) => HasItemTimes(stored)
-        ? new(ItemTimes.Tag, Revision(stored), ItemTimes.ReadNumber(Payload(stored)[IdAndCountBytes..])) { EndMs = Times(stored).EndMs }
+        ? new(ItemTimes.Tag, Revision(stored), ItemTimes.ReadNumber(Payload(stored)[MetadataAt(stored)..])) { EndMs = Times(stored).EndMs }
         : new(Kind(stored), Revision(stored), ExpireAt(stored));
 
     /// <summary>The bytes after the head: a whole string's value, or the id and the count of the items.</summary>
@@ -128,9 +128,9 @@ internal static class ValueHead
 
     /// <summary>The collection's type keeps these bytes beside the number of items.</summary>
     public static ReadOnlySpan<byte> Metadata(ReadOnlySpan<byte> stored, ValueLayout layout) =>
-        Payload(stored).Slice(IsInline(stored) ? 1 : IdAndCountBytes, layout.MetadataBytes);
+        Payload(stored).Slice(MetadataAt(stored), layout.MetadataBytes);
 
-    /// <summary>The entries of the items in an inline head.</summary>
+    /// <summary>The entries of the items in an inline head, with their times.</summary>
     public static ReadOnlySpan<byte> InlineEntries(ReadOnlySpan<byte> stored, ValueLayout layout) =>
         Payload(stored)[(1 + layout.MetadataBytes + BytesOf(Order(stored, layout)))..];
 
@@ -174,16 +174,9 @@ internal static class ValueHead
     /// <returns>The length of both.</returns>
     public static int Write(Span<byte> target, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata, ReadOnlySpan<byte> order = default)
     {
-        var hasTimes = info.Kind == ItemTimes.Tag;
-        var length = Write(target, hasTimes ? info with { ExpireAtMs = (info with { EndMs = ItemTimes.Read(metadata).EndMs }).AbsentAtMs } : info);
+        var length = WriteAround(target, info, IdAndCountBytes, metadata);
         BinaryPrimitives.WriteUInt64BigEndian(target[length..], id);
         BinaryPrimitives.WriteInt64BigEndian(target[(length + 8)..], count);
-        metadata.CopyTo(target[(length + IdAndCountBytes)..]);
-        if (hasTimes)
-        {
-            _ = ItemTimes.WriteNumber(target[(length + IdAndCountBytes)..], info.ExpireAtMs);
-        }
-
         return AppendOrder(target, length + IdAndCountBytes + metadata.Length, order);
     }
 
@@ -191,10 +184,9 @@ internal static class ValueHead
     /// <returns>The length of that.</returns>
     public static int WriteInline(Span<byte> target, in KeyInfo info, int count, ReadOnlySpan<byte> metadata, ReadOnlySpan<byte> order = default)
     {
-        var length = Write(target, info);
+        var length = WriteAround(target, info, freeBytes: 1, metadata);
         target[0] |= InlineFlag;
         target[length] = checked((byte)count);
-        metadata.CopyTo(target[(length + 1)..]);
         return AppendOrder(target, length + 1 + metadata.Length, order);
     }
 
@@ -235,7 +227,24 @@ internal static class ValueHead
         return known ? null : $"has a value with the tag 0x{stored[0]:x2} that this program does not know";
     }
 
-    private static int OrderAt(ReadOnlySpan<byte> stored, ValueLayout layout) => (IsInline(stored) ? 1 : IdAndCountBytes) + layout.MetadataBytes;
+    private static int MetadataAt(ReadOnlySpan<byte> stored) => IsInline(stored) ? 1 : IdAndCountBytes;
+
+    private static int OrderAt(ReadOnlySpan<byte> stored, ValueLayout layout) => MetadataAt(stored) + layout.MetadataBytes;
+
+    /// <summary>Writes the head of a collection, and its metadata after so many free bytes.</summary>
+    /// <returns>The offset of the free bytes.</returns>
+    private static int WriteAround(Span<byte> target, in KeyInfo info, int freeBytes, ReadOnlySpan<byte> metadata)
+    {
+        var hasTimes = info.Kind == ItemTimes.Tag;
+        var length = Write(target, hasTimes ? info with { ExpireAtMs = (info with { EndMs = ItemTimes.Read(metadata).EndMs }).AbsentAtMs } : info);
+        metadata.CopyTo(target[(length + freeBytes)..]);
+        if (hasTimes)
+        {
+            _ = ItemTimes.WriteNumber(target[(length + freeBytes)..], info.ExpireAtMs);
+        }
+
+        return length;
+    }
 
     private static int AppendOrder(Span<byte> head, int length, ReadOnlySpan<byte> order)
     {
@@ -265,7 +274,9 @@ internal static class ValueHead
 
         if (IsInline(stored))
         {
-            return layout.Packing != ItemPacking.None && payload - 1 - layout.MetadataBytes is >= 0 and <= StoreLimits.InlineBytesMax;
+            var bytes = payload - 1 - layout.MetadataBytes;
+            return layout.Packing != ItemPacking.None && bytes is >= 0 and <= StoreLimits.WholeInlineBytesMax
+                && (!HasItemTimes(stored) || (ulong)Times(stored).Members <= (ulong)(bytes / sizeof(long)));
         }
 
         return Kind(stored) == ValueKind.String

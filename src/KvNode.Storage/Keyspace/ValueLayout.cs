@@ -2,7 +2,7 @@ namespace KvNode.Storage;
 
 /// <summary>The form in which the store keeps a type of value. Immutable; any thread.</summary>
 /// <remarks>PERSISTED: the tag, the length of the metadata, the item kinds, <see cref="MayBeEmpty"/> and a <see cref="Packing"/> of a type never
-/// change.</remarks>
+/// change. Only a type without a packing can get one, at a new cluster level.</remarks>
 /// <param name="tag">See <see cref="Tag"/>.</param>
 public sealed class ValueLayout(ValueKind tag)
 {
@@ -53,6 +53,7 @@ public sealed class ValueLayout(ValueKind tag)
         ItemPacking.ByName => HasOneItemKind,
         ItemPacking.ByValue => ItemKinds.Length == 2,
         ItemPacking.Numbered => HasOneItemKind && MetadataBytes == sizeof(long),
+        ItemPacking.Timed => Tag == ItemTimes.Tag,
         _ => true,
     };
 }
@@ -74,6 +75,10 @@ public enum ItemPacking
     /// <summary>Items of one kind whose names are consecutive big-endian numbers of 8 bytes. The metadata is the first name, and the head holds no
     /// other.</summary>
     Numbered,
+
+    /// <summary>From cluster level 7 on, for <see cref="ItemTimes"/>. The head holds the members as with <see cref="ByName"/>, and then a time for each.
+    /// The type changes the items of a time in the order x, t, n, and reads only the last in between. If it deletes a member, it takes its time next.</summary>
+    Timed,
 }
 
 /// <summary>Lets <see cref="Store.Verify"/> find a collection whose items contradict each other.</summary>

@@ -36,7 +36,7 @@ public sealed class StoreInstall : IDisposable
     private readonly DiskOptions _diskOptions;
     private readonly Pipe _pipe = new(s_pipeOptions);
     private readonly Thread _loader;
-    private readonly byte[] _draft = new byte[StoreLimits.InlineBytesMax];
+    private readonly InlineDraft _draft = new();
 
     // Walks the items that a collection had in its draft when the next one did not fit.
     private readonly InlineCursor _taken = new();
@@ -356,19 +356,24 @@ public sealed class StoreInstall : IDisposable
 
     private void LoadItems(SnapshotReader reader, InstallWriter writer, int table)
     {
-        var inline = new InlineItems(reader.Layout, _draft);
-        var mayBeInline = _manifest.UsesSecondLevelForms && InlineItems.AreAllowed(reader.Layout, reader.Database)
-            && reader.ItemCount <= StoreLimits.InlineEntriesMax * reader.Layout.ItemKinds.Length;
+        var inline = new InlineItems(reader.Layout, _draft.Begin(InlineItems.RoomOf(reader.Layout, reader.Key, reader.Order, _manifest.UsesSeventhLevelForms)));
+        var mayBeInline = _manifest.UsesSecondLevelForms && InlineItems.AreAllowed(reader.Layout, reader.Database, _manifest.UsesSeventhLevelForms)
+            && reader.ItemCount <= StoreLimits.WholeInlineItemsMax;
         var hasItem = TryReadItem(reader, out var value);
         while (hasItem && mayBeInline && TryAdd(ref inline, reader, value))
         {
             hasItem = TryReadItem(reader, out value);
         }
 
-        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax + ValueHead.BytesOf(reader.Order) + StoreLimits.InlineBytesMax];
-        if (!hasItem && mayBeInline && inline.AgreesWith(reader.Metadata))
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax + ValueHead.BytesOf(reader.Order) + inline.Bytes.Length];
+        if (!hasItem && mayBeInline && (inline.HasTimes || inline.AgreesWith(reader.Metadata)))
         {
-            var length = ValueHead.WriteInline(head, reader.Info, inline.Items == reader.ItemCount ? inline.Items : throw Contradiction(reader), reader.Metadata, reader.Order);
+            if (inline.Items != reader.ItemCount || (inline.HasTimes && !inline.Times.Match(ItemTimes.Read(reader.Metadata))))
+            {
+                throw Contradiction(reader);
+            }
+
+            var length = ValueHead.WriteInline(head, reader.Info, inline.Items, reader.Metadata, reader.Order);
             inline.Bytes.CopyTo(head[length..]);
             PutKey(writer, table, reader.Key, head[..(length + inline.Bytes.Length)]);
             return;
@@ -424,7 +429,7 @@ public sealed class StoreInstall : IDisposable
     private static bool TryAdd(ref InlineItems inline, SnapshotReader reader, ReadOnlySpan<byte> value)
     {
         var kind = KindOf(reader, out var name);
-        return !inline.IsDerived(kind) ? inline.TryPut(kind, name, value, isNew: false) : inline.TryGet(kind, name, out _) ? true : throw Contradiction(reader);
+        return !inline.IsDerived(kind) ? inline.TryPut(kind, name, value, isNew: false) : inline.TryLoadDerived(kind, name, value) ? true : throw Contradiction(reader);
     }
 
     private static SnapshotFormatException Contradiction(SnapshotReader reader) =>

@@ -17,6 +17,11 @@ internal static class RollbackSamples
         ("RPUSH back:list:# a b", "LRANGE back:list:# 0 -1"),
         ("SADD back:set:# a b", "SORT_RO back:set:# ALPHA"),
         ("ZADD back:zset:# 0.1 a", "ZRANGE back:zset:# 0 -1 WITHSCORES"),
+        ($"HSET back:whole:hash:# {Words("f{0} value{0}")}", "HGET back:whole:hash:# f59"),
+        ($"HSETEX back:whole:timed:# PXAT 32503680000000 FIELDS 60 {Words("f{0} value{0}")}", "HPEXPIRETIME back:whole:timed:# FIELDS 1 f59"),
+        ($"SADD back:whole:set:# {Words("long-member{0}")}", "SORT_RO back:whole:set:# ALPHA"),
+        ($"ZADD back:whole:zset:# {Words("{0} member{0}")}", "ZRANGE back:whole:zset:# 0 -1 WITHSCORES"),
+        ($"RPUSH back:whole:list:# {Words("long-element{0}")}", "LRANGE back:whole:list:# 0 -1"),
         ("RPUSH long-list #", "LINDEX long-list -1"),
         ("SADD long-set back#", "SCARD long-set"),
         ("ZADD long-zset # back#", "ZRANK long-zset back#"),
@@ -58,4 +63,7 @@ internal static class RollbackSamples
     [
         "RAISEREV 1",
     ];
+
+    /// <summary>Sixty items, which are too long together for a head of cluster level 6.</summary>
+    private static string Words(string form) => string.Join(' ', Enumerable.Range(0, 60).Select(i => form.Replace("{0}", $"{i}", StringComparison.Ordinal)));
 }

@@ -199,6 +199,7 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
     private void RunWrite(WriteCommand command, CommandArgs args, WriteView db, RespWriter reply)
     {
         (db.UsesSecondLevelForms, reply.FollowsRedis70) = (Level >= ClusterLevel.Second, Level < ClusterLevel.Second);
+        db.UsesSeventhLevelForms = Level >= ClusterLevel.Seventh;
         var write = new WriteContext(args, db, reply) { Channels = new Channels(), State = _state, Level = Level };
         if (Level < ClusterLevel.Second || !command.Budget.AppliesTo(args))
         {

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
@@ -36,6 +37,13 @@ public sealed partial class InlineFormTests
             "HGETALL {k}", "HLEN {k}", "HSCAN {k} 0 COUNT 1000", "HRANDFIELD {k} {n} WITHVALUES", "HGETDEL {k} FIELDS 1 {m}",
             "HPEXPIRE {k} 20 FIELDS 2 {m} {m}", "HSETEX {k} PX 5 FIELDS 1 {m} {m}", "HPERSIST {k} FIELDS 1 {m}", "HPEXPIRETIME {k} FIELDS 1 {m}",
         ],
+        ["timed hash"] =
+        [
+            "HSET {k} [{m} {m}]", "HSET {k} {m} {m}", "HDEL {k} [{m}]", "HINCRBY {k} {m} {n}", "HMGET {k} [{m}]", "HGETALL {k}", "HLEN {k}", "HSCAN {k} 0 COUNT 1000",
+            "HRANDFIELD {k} {n} WITHVALUES", "HGETDEL {k} FIELDS {c} [{m}]", "HSETEX {k} PX {t} FIELDS {c} [{m} {m}]", "HSETEX {k} PX {t} FIELDS {c} [{m} 1]",
+            "HSETEX {k} KEEPTTL FIELDS {c} [{m} 2]", "HPEXPIRE {k} {t} FIELDS {c} [{m}]", "HPEXPIRE {k} {t} GT FIELDS {c} [{m}]", "HPEXPIRE {k} 0 FIELDS {c} [{m}]",
+            "HGETEX {k} PX {t} FIELDS {c} [{m}]", "HPERSIST {k} FIELDS {c} [{m}]", "HPEXPIRETIME {k} FIELDS {c} [{m}]", "DBSIZE",
+        ],
         ["set"] =
         [
             "SADD {k} [{m}]", "SADD {k} {m}", "SREM {k} [{m}]", "SPOP {k} {n}", "SMOVE {k} {k} {m}", "SMEMBERS {k}", "SMISMEMBER {k} [{m}]", "SRANDMEMBER {k} {n}",
@@ -66,6 +74,11 @@ public sealed partial class InlineFormTests
     [InlineData("sorted set", 2)]
     [InlineData("sorted set", 1)]
     [InlineData("list", 2)]
+    [InlineData("hash", 7)]
+    [InlineData("timed hash", 7)]
+    [InlineData("set", 7)]
+    [InlineData("sorted set", 7)]
+    [InlineData("list", 7)]
     public void NothingDependsOnTheForm(string type, int level) => Seeds.Run($"{nameof(NothingDependsOnTheForm)}({type}, {level})", random =>
     {
         using var records = new Side(level, isInline: false);
@@ -88,22 +101,25 @@ public sealed partial class InlineFormTests
             }
             else if (batch % 40 == 0)
             {
-                inline.Store.Checkpoint();
+                Assert.Empty(inline.Check());
             }
         }
 
         Assert.Equal(0, records.InlineHeads);
         Assert.InRange(inline.InlineHeads, 1, (Batches * Keys) - 1);
+        Assert.Equal(level >= ClusterLevel.Seventh, inline.LongHeads > 0);
         Assert.Empty(inline.Check());
     });
 
     private static string Fill(string form, Random random, int lengthMax)
     {
-        var times = 1 + random.Next(random.Next(8) == 0 ? 200 : 8);
+        var times = 1 + random.Next(random.Next(8) switch { 0 => 200, 1 => 60, _ => 8 });
         form = Repeated().Replace(form, group => string.Join(' ', Enumerable.Repeat(group.Groups[1].Value, times)));
         return Placeholder().Replace(form, word => word.Value switch
         {
             "{k}" => $"key{random.Next(Keys)}",
+            "{c}" => $"{times}",
+            "{t}" => $"{1 + random.Next(6)}",
             "{n}" => $"{random.Next(-6, 12)}",
             _ => Member(random.Next(random.Next(2) == 0 ? 12 : 250), lengthMax),
         });
@@ -136,6 +152,11 @@ public sealed partial class InlineFormTests
         /// <summary>How many heads were inline, summed over the ends of all batches.</summary>
         public int InlineHeads { get; private set; }
 
+        /// <summary>The same for those of more than a kilobyte.</summary>
+        public int LongHeads { get; private set; }
+
+        private bool IsOfSeventhLevel => isInline && level >= ClusterLevel.Seventh;
+
         /// <returns>For each command all that anybody can see of it.</returns>
         public List<string> Run((string Line, bool IsUndone)[] commands)
         {
@@ -144,11 +165,16 @@ public sealed partial class InlineFormTests
             var view = batch.View;
             view.AdvanceClock(view.ClockMs + 1);
             view.UsesSecondLevelForms = isInline;
+            view.UsesSeventhLevelForms = IsOfSeventhLevel;
+
+            // New collections get Redis's order for half of the time.
+            view.KeepsOrder = level >= ClusterLevel.Seventh && view.ClockMs / 50 % 2 == 1;
             view.ValueWatcher = changes;
             List<string> seen = [.. commands.Select(command => $"{command.Line}: {Run(view, command.Line, command.IsUndone)}")];
             _ = changes.End();
             view.ValueWatcher = null;
             InlineHeads += Enumerable.Range(0, Keys).Count(key => view.TryGetStored(Wire.Bytes($"key{key}"), out var stored) && ValueHead.IsInline(stored));
+            LongHeads += Enumerable.Range(0, Keys).Count(key => view.TryGetStored(Wire.Bytes($"key{key}"), out var stored) && ValueHead.IsInline(stored) && stored.Length > 1024);
             return [.. seen, Wire.Text(changes.Written)];
         }
 
@@ -157,7 +183,7 @@ public sealed partial class InlineFormTests
             using var view = source.Store.OpenView();
             var header = new SnapshotHeader(view.Index, view.Term, view.ClockMs, view.Revision, []);
             using var stream = new SnapshotStream(header, new StoreRecordSource(view));
-            using var install = StoreInstall.Begin(Store, NamedState.Manifest(header) with { UsesSecondLevelForms = isInline });
+            using var install = StoreInstall.Begin(Store, NamedState.Manifest(header) with { UsesSecondLevelForms = isInline, UsesSeventhLevelForms = IsOfSeventhLevel });
             NamedState.Feed(install, SnapshotSupport.ReadAll(stream, 1000));
             install.Commit();
         }
@@ -187,8 +213,9 @@ public sealed partial class InlineFormTests
             view.IsWriting = true;
             var estimate = CommandCost.Estimate(spec, args, view);
 
-            // The budget ends many of the commands that are undone, at any point.
-            var mark = view.BeginBudget(isUndone ? 100 * line.Length : long.MaxValue / 2, long.MaxValue / 2);
+            // The budget ends many of the commands that are undone, at any point, by their work or by their bytes.
+            var isByBytes = line.Length % 2 == 0;
+            var mark = view.BeginBudget(isUndone && !isByBytes ? 100 * line.Length : long.MaxValue / 2, isUndone && isByBytes ? 10 * line.Length : long.MaxValue / 2);
             try
             {
                 Run(spec, args, view, reply);

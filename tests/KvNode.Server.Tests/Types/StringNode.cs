@@ -56,6 +56,7 @@ internal sealed class StringNode : IDisposable
         (view.UsesSecondLevelForms, view.ValueWatcher) = (level >= ClusterLevel.Second, _changes);
         view.UsesFourthLevelForms = level >= ClusterLevel.Fourth;
         view.UsesFifthLevelForms = level >= ClusterLevel.Fifth;
+        view.UsesSeventhLevelForms = level >= ClusterLevel.Seventh;
         var (raw, ranges) = Wire.Encode(words);
         var args = new CommandArgs(raw, ranges);
         using var reply = new RespWriter();
@@ -142,6 +143,7 @@ internal sealed class StringNode : IDisposable
             UsesSecondLevelForms = level >= ClusterLevel.Second,
             UsesFourthLevelForms = level >= ClusterLevel.Fourth,
             UsesFifthLevelForms = level >= ClusterLevel.Fifth,
+            UsesSeventhLevelForms = level >= ClusterLevel.Seventh,
         });
         install.Write(file);
         install.Commit();

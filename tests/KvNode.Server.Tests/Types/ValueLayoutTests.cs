@@ -26,7 +26,7 @@ public sealed class ValueLayoutTests : IDisposable
             (3, "set", 0, "m", false, ItemPacking.ByName),
             (4, "zset", 0, "ms", false, ItemPacking.ByValue),
             (5, "stream", 80, "egipqu", true, ItemPacking.None),
-            (6, "hash", 40, "mntx", false, ItemPacking.None),
+            (6, "hash", 40, "mntx", false, ItemPacking.Timed),
             (7, "ReJSON-RL", 0, "m", false, ItemPacking.ByName),
             (8, "MBbloom--", 73, "ab", true, ItemPacking.None),
             (9, "TSDB-TYPE", 80, "ab", true, ItemPacking.None),

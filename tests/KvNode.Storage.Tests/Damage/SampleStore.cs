@@ -147,6 +147,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
         view.UsesSecondLevelForms = true;
         view.UsesFourthLevelForms = true;
         view.UsesFifthLevelForms = true;
+        view.UsesSeventhLevelForms = true;
         return view;
     }
 
@@ -191,6 +192,9 @@ internal sealed class SampleStore(string directory, PageScope scope)
             case 10 or 12 or 14 or 15:
                 WriteMap(view, key, seed, items: i % 80 == 10 ? 3 : i == 12 ? 200 : 12, hasTimes: i % 80 == 14);
                 break;
+            case 18 when i < 100:
+                WriteMap(view, key, seed, items: 11, hasTimes: false, valueBytes: 150);
+                break;
             default:
                 // Some expire in the flush of the use, and the others have a month left.
                 var expireAtMs = StartMs + (i % 3 == 1 ? 1000 : MonthMs) + i + round;
@@ -199,12 +203,12 @@ internal sealed class SampleStore(string directory, PageScope scope)
         }
     }
 
-    private static void WriteMap(WriteView view, byte[] key, int seed, int items, bool hasTimes)
+    private static void WriteMap(WriteView view, byte[] key, int seed, int items, bool hasTimes, int valueBytes = 10)
     {
         var map = new Collection(view, key, Maps.Tag);
         for (var item = 0; item < items; item++)
         {
-            _ = map.Put(Collection.Member, Bytes($"field{item:D3}"), Noise(seed + item, item == 11 ? 3000 : 10));
+            _ = map.Put(Collection.Member, Bytes($"field{item:D3}"), Noise(seed + item, item == 11 ? 3000 : valueBytes));
         }
 
         if (hasTimes)

@@ -11,6 +11,9 @@ internal interface IMemberValue : ICollectionValue, IDisposable
 
     /// <returns>True when there was one of this name.</returns>
     bool Remove(scoped ReadOnlySpan<byte> member);
+
+    /// <inheritdoc cref="MemberArguments.Fetch"/>
+    void Fetch(scoped CommandArgs args, int first, int at, int step);
 }
 
 /// <summary>The commands that hashes, sets and sorted sets have in common. Each disposes the value that the caller has opened.</summary>
@@ -29,6 +32,7 @@ internal static class MemberHandlers
         var removed = 0;
         for (var i = 2; i < cx.Args.Count; i++)
         {
+            value.Fetch(cx.Args, first: 2, i, step: 1);
             removed += value.Remove(cx.Args[i]) ? 1 : 0;
         }
 

@@ -92,7 +92,8 @@ internal static class FieldTimeCommands
         cx.Reply.ArrayHeader(request.Count);
         for (var at = request.First; at < cx.Args.Count; at++)
         {
-            cx.Reply.Integer(!hash.TryGet(cx.Args[at], out _) ? NoField
+            hash.Fetch(cx.Args, request.First, at, step: 1);
+            cx.Reply.Integer(!hash.Contains(cx.Args[at]) ? NoField
                 : hash.TimeOf(cx.Args[at]) is not 0 and var timeMs ? (Math.Max(0, timeMs - fromMs) + unitMs - 1) / unitMs
                 : NoTime);
         }
@@ -112,8 +113,9 @@ internal static class FieldTimeCommands
             cx.Reply.ArrayHeader(request.Count);
             for (var at = request.First; at < request.First + request.Count; at++)
             {
+                hash.Fetch(cx.Args, request.First, at, step: 1);
                 var field = cx.Args[at];
-                var outcome = !hash.TryGet(field, out _) ? NoField : !request.IsWanted(hash.TimeOf(field)) ? Unwanted : isPast ? Deleted : Changed;
+                var outcome = !hash.Contains(field) ? NoField : !request.IsWanted(hash.TimeOf(field)) ? Unwanted : isPast ? Deleted : Changed;
                 if (outcome is Changed or Deleted)
                 {
                     hash.ExpireAt(field, request.ExpireAtMs);
@@ -142,6 +144,7 @@ internal static class FieldTimeCommands
         cx.Reply.ArrayHeader(request.Count);
         for (var at = request.First; at < cx.Args.Count; at++)
         {
+            hash.Fetch(cx.Args, request.First, at, step: 1);
             cx.Reply.Integer(!hash.TryGet(cx.Args[at], out var value) ? NoField : hash.Persist(cx.Args[at], value) ? Changed : NoTime);
         }
     }
@@ -157,6 +160,7 @@ internal static class FieldTimeCommands
         cx.Reply.ArrayHeader(request.Count);
         for (var at = request.First; at < cx.Args.Count; at++)
         {
+            hash.Fetch(cx.Args, request.First, at, step: 1);
             var isThere = hash.TryGet(cx.Args[at], out var value);
             cx.Reply.BulkOrNull(isThere, value);
             cx.Db.NameChanges(isThere && hash.Remove(cx.Args[at]) ? 1 : 0);
@@ -177,6 +181,7 @@ internal static class FieldTimeCommands
             cx.Reply.ArrayHeader(request.Count);
             for (var at = request.First; at < request.First + request.Count; at++)
             {
+                hash.Fetch(cx.Args, request.First, at, step: 1);
                 var isThere = hash.TryGet(cx.Args[at], out var value);
                 cx.Reply.BulkOrNull(isThere, value);
                 var isFieldChanged = isThere && (request.HasTime || (request.Unit == ExpiryUnit.Never && hash.Persist(cx.Args[at], value)));
@@ -223,6 +228,7 @@ internal static class FieldTimeCommands
             isNew = !hash.Exists;
             for (var at = request.First; at < request.First + (2 * request.Count); at += 2)
             {
+                hash.Fetch(cx.Args, request.First, at, step: 2);
                 _ = request.Unit == ExpiryUnit.None ? hash.Set(cx.Args[at], cx.Args[at + 1]) : hash.Update(cx.Args[at], cx.Args[at + 1]);
             }
 

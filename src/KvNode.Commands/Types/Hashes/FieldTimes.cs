@@ -8,8 +8,7 @@ namespace KvNode.Commands.Types.Hashes;
 internal static class FieldTimes
 {
     /// <returns>0: the field has no time.</returns>
-    public static long Of(scoped in Collection items, scoped ReadOnlySpan<byte> field) =>
-        items.HasTimes && items.TryGet(ItemTimes.ByMember, field, out var time) ? ItemTimes.ReadNumber(time) : 0;
+    public static long Of(scoped in Collection items, scoped ReadOnlySpan<byte> field) => items.HasTimes ? items.NumberOf(ItemTimes.ByMember, field) : 0;
 
     /// <summary>The number of fields that are not due. It takes a step for each millisecond in which a stored field has expired.</summary>
     public static long CountLive(scoped in Collection items)
@@ -93,7 +92,7 @@ internal static class FieldTimes
     {
         var times = items.Times;
         var boundMs = isLast ? times.LastMs : times.FirstMs;
-        if (items.TryGet(ItemTimes.CountByTime, ItemTimes.WriteNumber(stackalloc byte[sizeof(long)], boundMs), out _))
+        if (items.NumberOf(ItemTimes.CountByTime, ItemTimes.WriteNumber(stackalloc byte[sizeof(long)], boundMs)) != 0)
         {
             return boundMs;
         }
@@ -112,14 +111,19 @@ internal static class FieldTimes
 
     private static void Count(ref Collection items, scoped ReadOnlySpan<byte> time, int change)
     {
-        var before = items.TryGet(ItemTimes.CountByTime, time, out var stored) ? ItemTimes.ReadNumber(stored) : 0;
+        var before = items.NumberOf(ItemTimes.CountByTime, time);
+        var count = ItemTimes.WriteNumber(stackalloc byte[sizeof(long)], before + change);
         if (before + change == 0)
         {
             items.DeleteKnown(ItemTimes.CountByTime, time);
         }
+        else if (before == 0)
+        {
+            items.Put(ItemTimes.CountByTime, time, count, isNew: true);
+        }
         else
         {
-            items.Put(ItemTimes.CountByTime, time, ItemTimes.WriteNumber(stackalloc byte[sizeof(long)], before + change), isNew: before == 0);
+            items.Amend(ItemTimes.CountByTime, time, count);
         }
     }
 

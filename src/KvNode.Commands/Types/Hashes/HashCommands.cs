@@ -99,6 +99,7 @@ internal static class HashCommands
         var added = 0;
         for (var i = 2; i + 1 < cx.Args.Count; i += 2)
         {
+            hash.Fetch(cx.Args, first: 2, i, step: 2);
             added += hash.Set(cx.Args[i], cx.Args[i + 1]) ? 1 : 0;
         }
 
@@ -216,6 +217,7 @@ internal static class HashCommands
         cx.Reply.ArrayHeader(cx.Args.Count - 2);
         for (var i = 2; i < cx.Args.Count; i++)
         {
+            hash.Fetch(cx.Args, first: 2, i, step: 1);
             WriteValue(cx.Reply, hash, cx.Args[i]);
         }
     }

@@ -1,6 +1,7 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Hashes;
@@ -35,6 +36,10 @@ internal ref struct HashValue : IMemberValue
         value = default;
         return !(HasDueFields && IsDue(TimeOf(field))) && _items.TryGet(Collection.Member, field, out value);
     }
+
+    public readonly bool Contains(scoped ReadOnlySpan<byte> field) => !(HasDueFields && IsDue(TimeOf(field))) && _items.Contains(field);
+
+    public void Fetch(scoped CommandArgs args, int first, int at, int step) => MemberArguments.Fetch(ref _items, args, first, at, step);
 
     /// <summary>When a field expires, or has expired if it is still stored; 0: it has no time, or is not there.</summary>
     public readonly long TimeOf(scoped ReadOnlySpan<byte> field) => FieldTimes.Of(_items, field);

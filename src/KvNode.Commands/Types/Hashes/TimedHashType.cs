@@ -12,6 +12,7 @@ internal sealed class TimedHashType : DataType
         PlainTag = HashType.Tag,
         MetadataBytes = ItemTimes.MetadataBytes,
         ItemKinds = ItemTimes.Kinds,
+        Packing = ItemPacking.Timed,
         MayHaveOrder = true,
         Check = new ItemCheck(Fingerprint, static id => $"hash {id} has times of fields that contradict each other"),
     };

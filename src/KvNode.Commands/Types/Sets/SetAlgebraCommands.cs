@@ -151,7 +151,7 @@ internal static class SetAlgebraCommands
         using var fill = cx.Db.Fill();
         while (members.MoveNext())
         {
-            _ = target.Add(members.Current);
+            target.AddNew(members.Current);
         }
 
         cx.Reply.Integer(target.Count);

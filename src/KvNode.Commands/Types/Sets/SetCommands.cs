@@ -95,6 +95,7 @@ internal static class SetCommands
         var added = 0;
         for (var i = 2; i < cx.Args.Count; i++)
         {
+            set.Fetch(cx.Args, first: 2, i, step: 1);
             added += set.Add(cx.Args[i]) ? 1 : 0;
         }
 
@@ -188,6 +189,7 @@ internal static class SetCommands
         cx.Reply.ArrayHeader(cx.Args.Count - 2);
         for (var i = 2; i < cx.Args.Count; i++)
         {
+            set.Fetch(cx.Args, first: 2, i, step: 1);
             cx.Reply.Integer(set.Contains(cx.Args[i]) ? 1 : 0);
         }
     }

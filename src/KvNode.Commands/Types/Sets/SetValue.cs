@@ -25,6 +25,8 @@ internal ref struct SetValue : IMemberValue
 
     public readonly bool Contains(ReadOnlySpan<byte> member) => _items.Contains(member);
 
+    public void Fetch(scoped CommandArgs args, int first, int at, int step) => MemberArguments.Fetch(ref _items, args, first, at, step);
+
     /// <param name="sortsNumbers">False: a new set lists even integers in the order of insertion.</param>
     /// <returns>True when the member is new.</returns>
     public bool Add(scoped ReadOnlySpan<byte> member, bool sortsNumbers = true)
@@ -34,25 +36,15 @@ internal ref struct SetValue : IMemberValue
             return false;
         }
 
-        var isFirst = !Exists;
-        if (isFirst)
-        {
-            _order.Begin(ref _items, sortsNumbers);
-        }
-
-        if (!_items.Order.IsEmpty)
-        {
-            AddToOrder(member);
-        }
-
-        _items.Put(Collection.Member, member, default, isNew: true);
-        if (isFirst && !sortsNumbers && !_items.Order.IsEmpty && _items.Changes is { } changes)
-        {
-            SetType.BeginUnsorted(changes, _items.Key, member);
-        }
-
-        _items.Changes?.Add("SADD"u8, _items.Key, member);
+        Store(member, sortsNumbers);
         return true;
+    }
+
+    /// <summary>The same, at the same charge, for what cannot be a member yet.</summary>
+    public void AddNew(scoped ReadOnlySpan<byte> member)
+    {
+        _items.CountMiss(member);
+        Store(member, sortsNumbers: true);
     }
 
     /// <returns>True when it was a member.</returns>
@@ -120,6 +112,28 @@ internal ref struct SetValue : IMemberValue
     public readonly ListedMembers? List() => MemberOrder.List(_items);
 
     public void Dispose() => _order.Save(ref _items);
+
+    private void Store(scoped ReadOnlySpan<byte> member, bool sortsNumbers)
+    {
+        var isFirst = !Exists;
+        if (isFirst)
+        {
+            _order.Begin(ref _items, sortsNumbers);
+        }
+
+        if (!_items.Order.IsEmpty)
+        {
+            AddToOrder(member);
+        }
+
+        _items.Put(Collection.Member, member, default, isNew: true);
+        if (isFirst && !sortsNumbers && !_items.Order.IsEmpty && _items.Changes is { } changes)
+        {
+            SetType.BeginUnsorted(changes, _items.Key, member);
+        }
+
+        _items.Changes?.Add("SADD"u8, _items.Key, member);
+    }
 
     /// <summary>The set loses its order where Redis makes a hash table of it.</summary>
     private void AddToOrder(scoped ReadOnlySpan<byte> member)

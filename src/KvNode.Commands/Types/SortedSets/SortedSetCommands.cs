@@ -104,6 +104,7 @@ internal static class SortedSetCommands
         var adder = new MemberAdder(rules);
         for (var i = at; i < cx.Args.Count; i += 2)
         {
+            set.Fetch(cx.Args, first: at + 1, i + 1, step: 2);
             _ = RespDouble.TryParse(cx.Args[i], out var score);
             if (!adder.TryAdd(ref set, cx.Args[i + 1], score))
             {
@@ -150,6 +151,7 @@ internal static class SortedSetCommands
         cx.Reply.ArrayHeader(cx.Args.Count - 2);
         for (var i = 2; i < cx.Args.Count; i++)
         {
+            set.Fetch(cx.Args, first: 2, i, step: 1);
             WriteScore(set, cx.Args[i], cx.Reply);
         }
     }

@@ -2,6 +2,7 @@ using System.IO.Hashing;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;
@@ -35,6 +36,8 @@ internal ref struct SortedSetValue : IMemberValue
         score = isMember ? ScoreBytes.Read(bytes) : 0;
         return isMember;
     }
+
+    public void Fetch(scoped CommandArgs args, int first, int at, int step) => MemberArguments.Fetch(ref _items, args, first, at, step);
 
     /// <summary>Names the items that a change of a member reads. Only the count of live bytes looks up the one that is ordered by score.</summary>
     public readonly void Warm(scoped ReadOnlySpan<byte> member)

@@ -258,7 +258,7 @@ internal ref partial struct StreamValue
 
             Span<byte> number = stackalloc byte[NumberBytes];
             BinaryPrimitives.WriteUInt64BigEndian(number, consumer.Number);
-            _ = _items.Put(PendingKind, NamePending(name, group, id), number);
+            _items.PutNew(PendingKind, NamePending(name, group, id), number);
             group.Pending.Add(id);
             consumer.Pending.Add(id);
         }
@@ -268,7 +268,16 @@ internal ref partial struct StreamValue
         }
 
         var delivery = new StreamDelivery(consumer.Number, timeMs, count, group.Queues.Takes(consumer.Number) ? group.Queues.NextOrder() : 0);
-        _ = _items.Put(GroupKind, NamePending(name, group, consumer.Number, id), delivery.Write(stackalloc byte[StreamDelivery.BytesMax]));
+        var value = delivery.Write(stackalloc byte[StreamDelivery.BytesMax]);
+        if (before == consumer.Number)
+        {
+            _ = _items.Put(GroupKind, NamePending(name, group, consumer.Number, id), value);
+        }
+        else
+        {
+            _items.PutNew(GroupKind, NamePending(name, group, consumer.Number, id), value);
+        }
+
         if (delivery.Order != 0)
         {
             group.Queues.Add(ref _items, group.Number, id, delivery);

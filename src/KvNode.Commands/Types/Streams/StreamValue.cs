@@ -124,7 +124,7 @@ internal ref partial struct StreamValue : ICollectionValue
         Invariant.Check(id > LastId, "a stream grows at its end");
         Span<byte> name = stackalloc byte[StreamId.Bytes];
         id.Write(name);
-        _ = _items.Put(EntryKind, name, fields);
+        _items.PutNew(EntryKind, name, fields);
         _items.Changes?.AddEntry(_items.Key, id, fields);
         if (Length == 0)
         {

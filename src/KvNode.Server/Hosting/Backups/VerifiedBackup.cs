@@ -44,6 +44,7 @@ internal sealed class VerifiedBackup
             UsesSecondLevelForms = level >= ClusterLevel.Second,
             UsesFourthLevelForms = level >= ClusterLevel.Fourth,
             UsesFifthLevelForms = level >= ClusterLevel.Fifth,
+            UsesSeventhLevelForms = level >= ClusterLevel.Seventh,
             TakesFirstFormat = true,
         };
         (ClockMs, Steps) = (header.ClockMs, CommittedLog.StepsIn(engineState));

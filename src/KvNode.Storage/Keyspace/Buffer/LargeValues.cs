@@ -15,8 +15,11 @@ internal enum UndoScope
 /// The version keeps the head of the value, because the writer's <see cref="KeyCounter"/> may look back at it.</remarks>
 internal sealed unsafe class LargeValues(Arena arena)
 {
-    /// <summary>A shorter value lies behind its version. Each head of a collection is shorter.</summary>
+    /// <summary>A shorter value lies behind its version. Each head of a collection in records is shorter.</summary>
     public const int BytesMin = 1024;
+
+    // A long inline head with times has the key's own time in its metadata.
+    private const int HeadBytes = ValueHead.BytesMax + 1 + ItemTimes.MetadataBytes;
 
     // A search visits each listed value, so it waits for new bytes in proportion to their number.
     private const int SearchBytesMin = 64 * 1024;
@@ -37,7 +40,7 @@ internal sealed unsafe class LargeValues(Arena arena)
     /// <summary>Makes a version with room for a value. The caller fills in both.</summary>
     public BufferVersion* Allocate(BufferKey* key, int length)
     {
-        var version = (BufferVersion*)arena.Allocate(sizeof(BufferVersion) + ValueHead.BytesMax);
+        var version = (BufferVersion*)arena.Allocate(sizeof(BufferVersion) + HeadBytes);
         if (!_free.TryTake(length, out var block))
         {
             // A value that keeps growing would never fit into the blocks of its earlier versions.
@@ -113,7 +116,7 @@ internal sealed unsafe class LargeValues(Arena arena)
                 continue;
             }
 
-            var head = BufferVersion.Value(version)[..ValueHead.BytesMax];
+            var head = BufferVersion.Value(version)[..HeadBytes];
             version->Length = head.Length;
             head.CopyTo(BufferVersion.Value(version));
             _free.Add(value.Block);

@@ -112,7 +112,8 @@ internal sealed class ContentCheck(
                 _ = _documents.Add(id);
             }
 
-            if (ValueHead.IsInline(stored) && !new InlineItems(layouts[ValueHead.Kind(stored)], stored).IsSound(ValueHead.ItemCount(stored)))
+            if (ValueHead.IsInline(stored) && layouts[ValueHead.Kind(stored)] is var layout
+                && !new InlineItems(layout, stored).IsSound(ValueHead.ItemCount(stored), ValueHead.Metadata(stored, layout)))
             {
                 findings.Add($"key {KeyText.Show(cursor.Key)} has items that are malformed, out of order, or not as many as it says");
             }

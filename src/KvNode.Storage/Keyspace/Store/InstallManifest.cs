@@ -19,6 +19,9 @@ public sealed record InstallManifest
     /// <inheritdoc cref="WriteView.UsesFifthLevelForms"/>
     public bool UsesFifthLevelForms { get; init; }
 
+    /// <inheritdoc cref="WriteView.UsesSeventhLevelForms"/>
+    public bool UsesSeventhLevelForms { get; init; }
+
     /// <summary>The bytes may be a backup of release 0.1.0. <see cref="EngineState"/> then takes the place of the engine's bytes in it.</summary>
     public bool TakesFirstFormat { get; init; }
 }

@@ -160,8 +160,8 @@ public ref struct Collection
     }
 
     /// <summary>Walks the members of a collection that has due ones, and leaves these out.</summary>
-    internal static ItemCursor ScanLive(KeyspaceView view, ulong id, scoped in KeyRange members) =>
-        Scan(view, id, default, Member, members).Without(Scan(view, id, default, ItemTimes.ByMember, members), view.ClockMs, members.Descending);
+    internal static ItemCursor ScanLive(KeyspaceView view, ulong id, in InlineItems inline, scoped in KeyRange members) =>
+        Scan(view, id, inline, Member, members).Without(Scan(view, id, inline, ItemTimes.ByMember, members), view.ClockMs, members.Descending);
 
     /// <summary>Reads an item of a collection of either form, or of none.</summary>
     /// <param name="tag">Only a document needs it. Its value may be compressed.</param>
@@ -235,7 +235,11 @@ public ref struct Collection
         return isFound;
     }
 
-    /// <summary>The same, with the same charge, for a name that is a big-endian number. The collection exists, and its type has no inline items.</summary>
+    /// <summary>Reads an item whose value is a big-endian number of 8 bytes; 0: there is none.</summary>
+    public readonly long NumberOf(byte kind, scoped ReadOnlySpan<byte> member) =>
+        TryGet(_view, _id, _inline, kind, member, out var value) ? BinaryPrimitives.ReadInt64BigEndian(value) : 0;
+
+    /// <summary>The same as <c>TryGet</c>, with the same charge, for a name that is a big-endian number. The collection exists, and its type has no inline items.</summary>
     /// <remarks>The key and its hash are made in registers. A hash of bytes that were just stored one by one has to wait for these stores.</remarks>
     /// <param name="nameBytes">From 1 to 6.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -260,10 +264,29 @@ public ref struct Collection
         Span<ulong> hashes = stackalloc ulong[members.Length / memberBytes];
         for (var i = 0; i < hashes.Length; i++)
         {
-            hashes[i] = KeyHash.Of(Tables.Items, _view.NameItem(_id, kind, members.Slice(i * memberBytes, memberBytes)));
+            hashes[i] = HashOf(kind, members.Slice(i * memberBytes, memberBytes));
         }
 
-        _view.Layers.FetchItems(hashes);
+        Fetch(hashes);
+    }
+
+    /// <summary>The same for names of any length.</summary>
+    /// <param name="hashes">See <see cref="HashOf"/>.</param>
+    public readonly void Fetch(scoped ReadOnlySpan<ulong> hashes) => _view.Layers.FetchItems(hashes);
+
+    /// <summary>Names an item to <c>Fetch</c>.</summary>
+    public readonly ulong HashOf(byte kind, scoped ReadOnlySpan<byte> member) => KeyHash.Of(Tables.Items, _view.NameItem(_id, kind, member));
+
+    /// <summary>Says that many lookups follow.</summary>
+    /// <returns>True when the items are in records, so that a <c>Fetch</c> pays.</returns>
+    public bool ExpectLookups()
+    {
+        if (_inline.IsPresent)
+        {
+            _inline.Use(_view.InlineIndex);
+        }
+
+        return _id != 0;
     }
 
     /// <summary>Notes in <see cref="KeyspaceView.Cold"/> the next page that a lookup of an item lacks, and throws nothing for it. The meter counts a lookup.</summary>
@@ -312,6 +335,38 @@ public ref struct Collection
         Items += isNew ? 1 : 0;
         _isChanged = true;
         ItemWatcher?.PutItem(Watched, kind, member, value);
+    }
+
+    /// <summary>Stores an item that cannot be there yet, without the lookup. The meter counts that lookup, because its prices are a part of the log's meaning.</summary>
+    public void PutNew(byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value)
+    {
+        CountMiss(member);
+        Put(kind, member, value, isNew: true);
+    }
+
+    /// <summary>Charges the lookup of an item that is known to be absent.</summary>
+    public readonly void CountMiss(scoped ReadOnlySpan<byte> member)
+    {
+        if (Exists)
+        {
+            Meter.Lookup(member.Length);
+        }
+    }
+
+    /// <summary>Replaces the value of an item that is no member, and on which no cursor stands. A counter that a command changes a thousand
+    /// times then takes one record in the write buffer.</summary>
+    public void Amend(byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value)
+    {
+        var writer = Writer();
+        if (_id == 0 || _layout.ReportsItems || !writer.TryGetOwnItem(writer.NameItem(_id, kind, member), out var own) || own.Length != value.Length)
+        {
+            Put(kind, member, value, isNew: false);
+            return;
+        }
+
+        writer.Meter.Write((long)member.Length + value.Length);
+        writer.Layers.Top.Writer.Overwrite(own, value);
+        _isChanged = true;
     }
 
     /// <summary>Stores the only item of a type that each change writes anew. A long one has an id on every node.</summary>
@@ -367,9 +422,9 @@ public ref struct Collection
         }
 
         var writer = Writer();
-        if (writer.UsesSecondLevelForms && InlineItems.AreAllowed(_layout, Database))
+        if (writer.UsesSecondLevelForms && InlineItems.AreAllowed(_layout, Database, writer.UsesSeventhLevelForms))
         {
-            _inline = new InlineItems(_layout, writer.Drafts.Rent());
+            _inline = new InlineItems(_layout, writer.Drafts.Rent(InlineRoom(writer)));
         }
         else
         {
@@ -384,13 +439,19 @@ public ref struct Collection
         }
     }
 
-    /// <summary>Lets the members of a collection that exists have times, or no longer. Its members stay where they are, so the cost does not depend
-    /// on their number.</summary>
+    /// <summary>Lets the members of a collection that exists have times, or no longer. Members in records stay where they are, so the cost does not
+    /// depend on their number.</summary>
     /// <param name="times">Null: it has no other items than its members any more.</param>
     public void SetTimes(ItemTimes? times)
     {
-        MoveToRecords(Writer());
-        _layout = _view.Layouts[times is null ? _layout.PlainTag : ItemTimes.Tag];
+        var writer = Writer();
+        var layout = _view.Layouts[times is null ? _layout.PlainTag : ItemTimes.Tag];
+        if (!(HasTimes || writer.UsesSeventhLevelForms) || !TryDraft(writer) || !_inline.TryChangeLayout(layout))
+        {
+            MoveToRecords(writer);
+        }
+
+        _layout = layout;
         _info = _info with { Kind = _layout.Tag };
         times?.Write(_metadata);
         _hadTimes = _isChanged = true;
@@ -411,7 +472,7 @@ public ref struct Collection
     /// <summary>Walks the items of a kind, as they are now.</summary>
     /// <param name="members">Only these.</param>
     public readonly ItemCursor Scan(byte kind, scoped in KeyRange members) =>
-        kind == Member && HasDueMembers ? ScanLive(_view, _id, members) : Scan(_view, _id, LastingItems(), kind, members).Of(_view, Tag);
+        kind == Member && HasDueMembers ? ScanLive(_view, _id, LastingItems(), members) : Scan(_view, _id, LastingItems(), kind, members).Of(_view, Tag);
 
     /// <summary>Copies all stored members, due ones too, and arranges them by the <see cref="Order"/>. Their times do not count yet.</summary>
     public readonly ListedMembers ListMembers(bool withValues)
@@ -467,7 +528,7 @@ public ref struct Collection
 
         Create();
         _info = _info with { Revision = writer.Revision };
-        if (_inline.IsPresent && _inline.AgreesWith(Metadata))
+        if (_inline.IsPresent && _inline.AgreesWith(Metadata) && _inline.MayStay(InlineRoom(writer)))
         {
             writer.PutHead(_key, _info, ref _inline, Metadata, Order, isAmended: _hasExisted);
         }
@@ -528,13 +589,15 @@ public ref struct Collection
         return items;
     }
 
+    private readonly int InlineRoom(WriteView writer) => InlineItems.RoomOf(_layout, _key, Order, writer.UsesSeventhLevelForms);
+
     /// <summary>Prepares a change of inline items.</summary>
     /// <returns>False when the change is for records.</returns>
     private bool TryDraft(WriteView writer)
     {
         if (_inline.IsPresent && _inline.Draft is null && writer.Drafts.TryReplace(_info.Revision, _inline.Bytes.Length))
         {
-            _inline.CopyTo(writer.Drafts.Rent());
+            _inline.CopyTo(writer.Drafts.Rent(InlineRoom(writer)));
         }
 
         return _inline.Draft is not null;

@@ -10,6 +10,7 @@ namespace KvNode.Storage;
 /// <code>
 /// entry   length of the value (4 bits), of the name (4 bits) | for each length of 15: what it has more, 1 | value | name
 /// </code>
+/// With <see cref="ItemPacking.Timed"/>, their <see cref="InlineTimes"/> follow the entries.
 /// Stored entries never change, and live as long as the spans of their view. A writer changes a draft, which is a copy.
 /// </remarks>
 internal struct InlineItems
@@ -17,59 +18,131 @@ internal struct InlineItems
     private const int LongLength = 15;
     private const int LengthMax = LongLength + byte.MaxValue;
 
+    // An index pays from so many entries on, and in a draft from so many changes on.
+    private const int IndexedEntriesMin = 12;
+    private const int IndexedChangesMin = 3;
+
     private nint _stored;
     private int _length;
+    private int _indexVersion;
+    private InlineIndex? _index;
 
     /// <summary>An empty draft.</summary>
-    /// <param name="draft">Has <see cref="StoreLimits.InlineBytesMax"/> bytes.</param>
-    public InlineItems(ValueLayout layout, byte[] draft) => (Layout, Draft) = (layout, draft);
+    public InlineItems(ValueLayout layout, InlineDraft draft) => (Layout, Draft) = (layout, draft);
 
     /// <param name="stored">An inline head, in a write buffer or in LMDB's map.</param>
     public InlineItems(ValueLayout layout, ReadOnlySpan<byte> stored)
     {
         Layout = layout;
-        Count = (int)ValueHead.ItemCount(stored) >> (layout.Packing == ItemPacking.ByValue ? 1 : 0);
+        Count = (int)ValueHead.CountWithoutTimes(stored) >> (layout.Packing == ItemPacking.ByValue ? 1 : 0);
         First = layout.Packing == ItemPacking.Numbered ? BinaryPrimitives.ReadInt64BigEndian(ValueHead.Metadata(stored, layout)) : 0;
         MoveTo(ValueHead.InlineEntries(stored, layout));
     }
 
-    public ValueLayout Layout { get; }
+    public ValueLayout Layout { get; private set; }
 
     public readonly bool IsPresent => Layout is not null;
 
-    /// <summary>The memory of a draft; null for stored entries.</summary>
-    public byte[]? Draft { get; private set; }
+    /// <summary>Null for stored entries.</summary>
+    public InlineDraft? Draft { get; private set; }
 
     /// <summary>Number of entries.</summary>
     public int Count { get; private set; }
 
     /// <summary>Number of the items that they stand for.</summary>
-    public readonly int Items => Count * Layout.ItemKinds.Length;
+    public readonly int Items => HasTimes ? Count + Times.CountItems() : Count * Layout.ItemKinds.Length;
 
     /// <summary>For <see cref="ItemPacking.Numbered"/>: the name of the first item.</summary>
     public long First { get; private set; }
 
+    /// <summary>The entries and their times.</summary>
     public readonly unsafe ReadOnlySpan<byte> Bytes
     {
         [MethodImpl(MethodImplOptions.AggressiveInlining)]
-        get => Draft is null ? new ReadOnlySpan<byte>((byte*)_stored, _length) : new ReadOnlySpan<byte>(Draft, 0, _length);
+        get => Draft is null ? new ReadOnlySpan<byte>((byte*)_stored, _length) : new ReadOnlySpan<byte>(Draft.Bytes, 0, _length);
     }
 
-    /// <summary>A new collection may begin with inline items. The system database is left out: features open a key there twice at a time.</summary>
-    public static bool AreAllowed(ValueLayout layout, int database) => layout.Packing != ItemPacking.None && database != KeyspaceView.SystemDatabase;
+    public readonly bool HasTimes => Layout.Packing == ItemPacking.Timed;
 
-    /// <summary>The items of this kind have no entries of their own: see <see cref="ItemPacking.ByValue"/>.</summary>
+    public readonly InlineTimes Times => new(Bytes[TimesAt..]);
+
+    private readonly int TimesAt => HasTimes ? _length - (Count * InlineTimes.Bytes) : _length;
+
+    private readonly ReadOnlySpan<byte> Entries => Bytes[..TimesAt];
+
+    private readonly InlineIndex? Index => _index is { } index && index.Version == _indexVersion ? index : null;
+
+    /// <summary>A new collection may begin with inline items. The system database is left out: features open a key there twice at a time.</summary>
+    public static bool AreAllowed(ValueLayout layout, int database, bool usesSeventhLevelForms) =>
+        layout.Packing != ItemPacking.None && (layout.Packing != ItemPacking.Timed || usesSeventhLevelForms) && database != KeyspaceView.SystemDatabase;
+
+    /// <summary>The most bytes of entries and times that the head of a key may get.</summary>
+    public static int RoomOf(ValueLayout layout, ReadOnlySpan<byte> key, ReadOnlySpan<byte> order, bool usesSeventhLevelForms) => usesSeventhLevelForms
+        ? Math.Max(StoreLimits.InlineBytesMax, StoreLimits.WholeInlineBytesMax - key.Length - layout.MetadataBytes - ValueHead.BytesOf(order))
+        : StoreLimits.InlineBytesMax;
+
+    /// <summary>The items of this kind have no entries of their own: see <see cref="ItemPacking"/>.</summary>
     public readonly bool IsDerived(byte kind) => kind != Layout.ItemKinds[0];
 
     /// <summary>A head with this metadata can hold the entries.</summary>
-    public readonly bool AgreesWith(ReadOnlySpan<byte> metadata) =>
-        Layout.Packing != ItemPacking.Numbered || Count == 0 || First == BinaryPrimitives.ReadInt64BigEndian(metadata);
+    public readonly bool AgreesWith(ReadOnlySpan<byte> metadata) => Layout.Packing switch
+    {
+        ItemPacking.Numbered => Count == 0 || First == BinaryPrimitives.ReadInt64BigEndian(metadata),
+        ItemPacking.Timed => Count == ItemTimes.Read(metadata).Members,
+        _ => true,
+    };
+
+    /// <summary>The command that ends may leave the items in their head.</summary>
+    /// <remarks>Each write stores the whole head again. That is cheaper than records for a command that writes most of the entries, and dearer
+    /// for a counter in a large hash. A removal keeps the form, because records would need more space.</remarks>
+    /// <param name="room">See <see cref="RoomOf"/>.</param>
+    public readonly bool MayStay(int room)
+    {
+        if (Draft is null || (_length <= StoreLimits.InlineBytesMax && Count <= StoreLimits.InlineEntriesMax))
+        {
+            return true;
+        }
+
+        var isWrittenWhole = 2 * Draft.WrittenBytes >= _length && _length <= room;
+        return (isWrittenWhole || _length < Draft.BytesBefore) && Items <= StoreLimits.WholeInlineItemsMax;
+    }
 
     /// <summary>Makes a draft of stored entries.</summary>
-    public void CopyTo(byte[] draft)
+    public void CopyTo(InlineDraft draft)
     {
-        Bytes.CopyTo(draft);
+        Bytes.CopyTo(draft.Bytes);
+        draft.BytesBefore = _length;
         Draft = draft;
+    }
+
+    /// <summary>Makes the next lookups and changes quicker, until somebody else uses the index.</summary>
+    public void Use(InlineIndex index)
+    {
+        if (Count >= IndexedEntriesMin && Index is null)
+        {
+            index.Build(Entries);
+            (_index, _indexVersion) = (index, index.Version);
+        }
+    }
+
+    /// <summary>Lets the members of a draft have times, or no longer.</summary>
+    /// <inheritdoc cref="TryPut" path="/returns"/>
+    public bool TryChangeLayout(ValueLayout layout)
+    {
+        if (layout == Layout)
+        {
+            return true;
+        }
+
+        var length = layout.Packing == ItemPacking.Timed ? _length + (Count * InlineTimes.Bytes) : TimesAt;
+        if (layout.Packing == ItemPacking.None || length > Math.Max(_length, Draft!.BytesMax))
+        {
+            return false;
+        }
+
+        Draft.Bytes.AsSpan(TimesAt..length).Clear();
+        (Layout, _length) = (layout, length);
+        return true;
     }
 
     /// <summary>Goes on with a stored copy of the entries.</summary>
@@ -80,7 +153,12 @@ internal struct InlineItems
     public readonly bool TryGet(byte kind, scoped ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value)
     {
         var isDerived = IsDerived(kind);
-        var entry = isDerived ? FindDerived(name) : Find(name);
+        if (isDerived && HasTimes)
+        {
+            return TryGetOfTimes(kind, name, out value);
+        }
+
+        var entry = isDerived ? FindDerived(name) : Find(name, out _);
         value = isDerived ? default : entry.Value(Bytes);
         return entry.Exists;
     }
@@ -92,34 +170,50 @@ internal struct InlineItems
     {
         if (IsDerived(kind))
         {
+            ChangeDerived(kind, name, value);
             return true;
         }
 
         var isNumbered = Layout.Packing == ItemPacking.Numbered;
-        var storedName = isNumbered ? default : name;
-        var old = isNew ? default : Find(name);
-        if (old.Exists && old.NameAt - old.ValueAt == value.Length && Layout.Packing != ItemPacking.ByValue)
+        if (!(isNumbered && isNew))
         {
-            value.CopyTo(Draft.AsSpan(old.ValueAt));
-            return true;
+            CountChange();
         }
 
+        var storedName = isNumbered ? default : name;
+        var place = 0;
+        var old = isNew ? default : Find(name, out place);
         var bytes = SizeOf(storedName.Length, value.Length);
-        if (Math.Max(name.Length, value.Length) > LengthMax || _length - old.Length + bytes > StoreLimits.InlineBytesMax
-            || (!old.Exists && (Count == StoreLimits.InlineEntriesMax || (isNumbered && !IsNeighbour(name)))))
+        var timeBytes = HasTimes ? InlineTimes.Bytes : 0;
+        var draft = Draft!;
+        if (Math.Max(name.Length, value.Length) > LengthMax || _length - old.Length + bytes + (old.Exists ? 0 : timeBytes) > draft.BytesMax
+            || (!old.Exists && (Count >= draft.EntriesMax || (isNumbered && !IsNeighbour(name)))))
         {
             return false;
         }
 
-        if (old.Exists && Layout.Packing == ItemPacking.ByValue)
+        draft.WrittenBytes += bytes + timeBytes;
+        if (old.Exists && Layout.Packing != ItemPacking.ByValue)
         {
-            Remove(old);
-            old = default;
+            Write(Replace(old.At, old.Length, bytes), storedName, value);
+            ChangeIndex()?.Resize(place, bytes - old.Length);
+            return true;
         }
 
-        var at = old.Exists ? old.At : isNumbered ? TakeNumber(name) : FindPlace(name, value);
-        Write(Replace(at, old.Length, bytes), storedName, value);
-        Count += old.Exists ? 0 : 1;
+        if (old.Exists)
+        {
+            Remove(old, place);
+        }
+
+        var at = isNumbered ? TakeNumber(name, out place) : FindPlace(name, value, out place);
+        if (HasTimes)
+        {
+            Replace(TimesAt + (place * InlineTimes.Bytes), 0, InlineTimes.Bytes).Clear();
+        }
+
+        Write(Replace(at, 0, bytes), storedName, value);
+        ChangeIndex()?.Insert(place, at, bytes, storedName);
+        Count++;
         return true;
     }
 
@@ -129,10 +223,12 @@ internal struct InlineItems
     {
         if (IsDerived(kind))
         {
+            ChangeDerived(kind, name, value: default);
             return true;
         }
 
-        var entry = Find(name);
+        CountChange();
+        var entry = Find(name, out var place);
         Invariant.Check(entry.Exists, "an item that is deleted is there");
         if (Layout.Packing == ItemPacking.Numbered)
         {
@@ -144,14 +240,39 @@ internal struct InlineItems
             First += entry.At == 0 ? 1 : 0;
         }
 
-        Remove(entry);
+        if (HasTimes && !Times.TimeAt(place).IsEmpty)
+        {
+            Draft!.IsMemberLeaving = true;
+        }
+        else
+        {
+            Remove(entry, place);
+        }
+
         return true;
     }
 
-    /// <summary>The entries fill their bytes, are in order, and are as many as the head says.</summary>
-    public readonly bool IsSound(long items)
+    /// <summary>Takes an item of a derived kind from a snapshot, which has all entries before it.</summary>
+    /// <returns>False when it contradicts them.</returns>
+    public bool TryLoadDerived(byte kind, scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value)
     {
-        var bytes = Bytes;
+        if (!HasTimes)
+        {
+            return TryGet(kind, name, out _);
+        }
+
+        if (kind != ItemTimes.ByMember)
+        {
+            return true;
+        }
+
+        return Find(name, out var place).Exists && value.Length == InlineTimes.Bytes && value.TryCopyTo(RoomOfTime(place));
+    }
+
+    /// <summary>The entries fill their bytes, are in order, and are as many as the head says.</summary>
+    public readonly bool IsSound(long items, ReadOnlySpan<byte> metadata)
+    {
+        var bytes = Entries;
         var before = default(InlineEntry);
         for (var i = 0; i < Count; i++)
         {
@@ -172,7 +293,7 @@ internal struct InlineItems
             before = entry;
         }
 
-        return before.End == bytes.Length && items == Items && (Count > 0 || Layout.MayBeEmpty);
+        return before.End == bytes.Length && items == Items && (Count > 0 || Layout.MayBeEmpty) && (!HasTimes || Times.Match(ItemTimes.Read(metadata)));
     }
 
     private static int SizeOf(int nameBytes, int valueBytes) =>
@@ -196,42 +317,117 @@ internal struct InlineItems
         name.CopyTo(target[(at + value.Length)..]);
     }
 
-    private readonly InlineEntry Find(scoped ReadOnlySpan<byte> name)
+    /// <param name="place">The number of entries before it.</param>
+    private readonly InlineEntry Find(scoped ReadOnlySpan<byte> name, out int place)
     {
         if (Layout.Packing == ItemPacking.Numbered)
         {
-            return name.Length == sizeof(long) ? FindAt(BinaryPrimitives.ReadInt64BigEndian(name) - First) : default;
+            var distance = name.Length == sizeof(long) ? BinaryPrimitives.ReadInt64BigEndian(name) - First : -1;
+            place = (int)distance;
+            return (ulong)distance < (ulong)Count ? EntryAt(place) : default;
         }
 
-        var bytes = Bytes;
-        for (var at = 0; at < bytes.Length;)
+        var bytes = Entries;
+        if (Index is { } index)
+        {
+            return index.Find(bytes, name, out place);
+        }
+
+        for (int at = 0, passed = 0; at < bytes.Length; passed++)
         {
             var entry = InlineEntry.Read(bytes, at);
 
             // Names often differ only at their end.
             if (entry.End - entry.NameAt == name.Length && (name.IsEmpty || bytes[entry.End - 1] == name[^1]) && entry.Name(bytes).SequenceEqual(name))
             {
+                place = passed;
                 return entry;
             }
 
             at = entry.End;
         }
 
+        place = 0;
         return default;
     }
 
-    private readonly InlineEntry FindAt(long index)
+    private readonly InlineEntry EntryAt(int place)
     {
-        var entry = default(InlineEntry);
-        if ((ulong)index < (ulong)Count)
+        var bytes = Bytes;
+        if (Index is { } index)
         {
-            for (var bytes = Bytes; index >= 0; index--)
-            {
-                entry = InlineEntry.Read(bytes, entry.End);
-            }
+            return index.EntryAt(bytes, place);
+        }
+
+        var entry = default(InlineEntry);
+        for (; place >= 0; place--)
+        {
+            entry = InlineEntry.Read(bytes, entry.End);
         }
 
         return entry;
+    }
+
+    private readonly bool TryGetOfTimes(byte kind, scoped ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value)
+    {
+        if (kind == ItemTimes.CountByTime)
+        {
+            value = Times.CountOf(name);
+            return !value.IsEmpty;
+        }
+
+        var timeInName = kind == ItemTimes.ByTime ? name[..Math.Min(name.Length, InlineTimes.Bytes)] : default;
+        var time = Find(name[timeInName.Length..], out var place).Exists ? Times.TimeAt(place) : default;
+        value = kind == ItemTimes.ByMember ? time : default;
+        return !time.IsEmpty && (kind == ItemTimes.ByMember || time.SequenceEqual(timeInName));
+    }
+
+    /// <summary>The three items of a time change one after the other, and the type reads the old count in between. All of them follow from
+    /// the same 8 bytes here, so these change only with the last item. A member that had a time leaves at that moment too.</summary>
+    /// <param name="value">Empty: the item is deleted.</param>
+    private void ChangeDerived(byte kind, scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value)
+    {
+        if (!HasTimes)
+        {
+            return;
+        }
+
+        var draft = Draft!;
+        if (kind == ItemTimes.ByMember)
+        {
+            CountChange();
+            var entry = Find(name, out var place);
+            Invariant.Check(entry.Exists, "only a member has a time");
+            draft.NextTime = (place, value.IsEmpty ? 0 : ItemTimes.ReadNumber(value));
+            draft.WrittenBytes += value.IsEmpty ? 0 : entry.Length + InlineTimes.Bytes;
+        }
+        else if (kind == ItemTimes.CountByTime && draft.IsMemberLeaving)
+        {
+            draft.IsMemberLeaving = false;
+            Remove(EntryAt(draft.NextTime.Place), draft.NextTime.Place);
+        }
+        else if (kind == ItemTimes.CountByTime)
+        {
+            _ = ItemTimes.WriteNumber(RoomOfTime(draft.NextTime.Place), draft.NextTime.Ms);
+        }
+    }
+
+    private readonly Span<byte> RoomOfTime(int place) => Draft!.Bytes.AsSpan(TimesAt + (place * InlineTimes.Bytes), InlineTimes.Bytes);
+
+    private void CountChange()
+    {
+        if (++Draft!.Changes >= IndexedChangesMin)
+        {
+            Use(Draft.Index);
+        }
+    }
+
+    /// <summary>The index, for exactly one change; null: there is none.</summary>
+    private InlineIndex? ChangeIndex()
+    {
+        _index = Index;
+        _indexVersion++;
+        return _index;
     }
 
     private readonly InlineEntry FindDerived(scoped ReadOnlySpan<byte> name)
@@ -252,15 +448,36 @@ internal struct InlineItems
     }
 
     /// <summary>The offset at which a new entry belongs.</summary>
-    private readonly int FindPlace(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value)
+    /// <param name="place">The number of entries before it.</param>
+    private readonly int FindPlace(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value, out int place)
     {
-        var bytes = Bytes;
-        var at = 0;
-        while (at < bytes.Length && InlineEntry.Read(bytes, at) is var entry && Compare(bytes, entry, name, value) < 0)
+        var bytes = Entries;
+        var (at, low) = (0, 0);
+        if (Index is { } index)
         {
-            at = entry.End;
+            // The last entry comes first, because many commands bring their items in order.
+            for (int high = Count, middle = Count - 1; low < high; middle = (low + high) / 2)
+            {
+                var entry = index.EntryAt(bytes, middle);
+                if (Compare(bytes, entry, name, value) < 0)
+                {
+                    (low, at) = (middle + 1, entry.End);
+                }
+                else
+                {
+                    high = middle;
+                }
+            }
+        }
+        else
+        {
+            for (; at < bytes.Length && InlineEntry.Read(bytes, at) is var entry && Compare(bytes, entry, name, value) < 0; low++)
+            {
+                at = entry.End;
+            }
         }
 
+        place = low;
         return at;
     }
 
@@ -279,16 +496,23 @@ internal struct InlineItems
         name.Length == sizeof(long) && BinaryPrimitives.ReadInt64BigEndian(name) is var number && (Count == 0 || number == First - 1 || number == First + Count);
 
     /// <returns>The offset of the new entry.</returns>
-    private int TakeNumber(scoped ReadOnlySpan<byte> name)
+    private int TakeNumber(scoped ReadOnlySpan<byte> name, out int place)
     {
         var number = BinaryPrimitives.ReadInt64BigEndian(name);
         First = Count == 0 ? number : Math.Min(First, number);
+        place = number == First ? 0 : Count;
         return number == First ? 0 : _length;
     }
 
-    private void Remove(InlineEntry entry)
+    private void Remove(InlineEntry entry, int place)
     {
+        if (HasTimes)
+        {
+            _ = Replace(TimesAt + (place * InlineTimes.Bytes), InlineTimes.Bytes, 0);
+        }
+
         _ = Replace(entry.At, entry.Length, 0);
+        ChangeIndex()?.Remove(place, entry.Length);
         Count--;
     }
 
@@ -297,11 +521,11 @@ internal struct InlineItems
     {
         if (oldBytes != newBytes)
         {
-            Draft.AsSpan((at + oldBytes).._length).CopyTo(Draft.AsSpan(at + newBytes));
+            Bytes[(at + oldBytes)..].CopyTo(Draft!.Bytes.AsSpan(at + newBytes));
             _length += newBytes - oldBytes;
         }
 
-        return Draft.AsSpan(at, newBytes);
+        return Draft!.Bytes.AsSpan(at, newBytes);
     }
 
     /// <summary>The offsets of an entry and of its parts. The default value is no entry.</summary>

@@ -100,13 +100,16 @@ public sealed class ItemCursor : IDisposable
     {
         if (_inline is not null)
         {
-            var isThere = _inline.MoveNext();
-            if (isThere)
+            while (_inline.MoveNext())
             {
                 Charge();
+                if (_due is null || !_due.Contains(Name))
+                {
+                    return true;
+                }
             }
 
-            return isThere;
+            return false;
         }
 
         while (_records is not null && _records.Step())
@@ -191,7 +194,7 @@ public sealed class ItemCursor : IDisposable
     private static ItemCursor TakeSpare(KeyspaceView view)
     {
         var cursor = view.SpareCursor ?? new ItemCursor(view);
-        (view.SpareCursor, cursor._meter) = (null, view.Meter);
+        (view.SpareCursor, cursor._meter, cursor._due) = (null, view.Meter, null);
         return cursor;
     }
 

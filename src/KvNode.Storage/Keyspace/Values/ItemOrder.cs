@@ -139,7 +139,7 @@ public readonly struct ItemOrder
         if (_inline.IsPresent || HasDueMembers)
         {
             var range = new KeyRange { Descending = descending };
-            var all = HasDueMembers ? Collection.ScanLive(_view, _id, range) : ItemCursor.Over(_view, _inline, _kind, range);
+            var all = HasDueMembers ? Collection.ScanLive(_view, _id, _inline, range) : ItemCursor.Over(_view, _inline, _kind, range);
             return Pass(all, rank);
         }
 

@@ -1,7 +1,7 @@
 namespace KvNode.Storage;
 
 /// <summary>The items of any collection, which must not change while they are in use. A string has none.</summary>
-/// <remarks>It goes on to show the collection when the key is removed within the same batch. Use it no longer than the view.</remarks>
+/// <remarks>It goes on to show the collection when the key is removed within the same command. Use it no longer than the view.</remarks>
 public readonly struct ItemsOfKey
 {
     private readonly KeyspaceView _view;
@@ -46,7 +46,7 @@ public readonly struct ItemsOfKey
 
     /// <summary>Walks the items of the kind <see cref="Collection.Member"/>, by default in ascending byte order.</summary>
     public ItemCursor Members(in KeyRange names = default) =>
-        _hasDueMembers ? Collection.ScanLive(_view, _id, names) : Collection.Scan(_view, _id, _inline, Collection.Member, names).Of(_view, Kind);
+        _hasDueMembers ? Collection.ScanLive(_view, _id, _inline, names) : Collection.Scan(_view, _id, _inline, Collection.Member, names).Of(_view, Kind);
 
     /// <summary>Reads one of these, due or not.</summary>
     public bool TryGetMember(ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value) =>

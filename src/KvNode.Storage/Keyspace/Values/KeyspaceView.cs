@@ -107,6 +107,9 @@ public abstract class KeyspaceView
 
     internal LayerStack Layers { get; } = new();
 
+    /// <summary>For the command that looks up many items in one head.</summary>
+    internal InlineIndex InlineIndex => field ??= new InlineIndex();
+
     /// <summary>A disposed cursor over inline items, for the next such walk; null when there is none.</summary>
     internal ItemCursor? SpareCursor { get; set; }
 
@@ -563,6 +566,11 @@ public abstract class KeyspaceView
     /// <summary>The earliest time of a member after the clock, or the latest one that is not; 0: there is none. The meter does not count it.</summary>
     private long FindItemTime(ReadOnlySpan<byte> stored, bool isAfter)
     {
+        if (ValueHead.IsInline(stored))
+        {
+            return new InlineItems(Layouts[ItemTimes.Tag], stored).Times.FindBeside(ClockMs, isAfter);
+        }
+
         const int NameBytes = Collection.PrefixBytes + sizeof(long);
         var id = ValueHead.CollectionId(stored);
         Span<byte> time = stackalloc byte[sizeof(long)];

@@ -77,6 +77,9 @@ public sealed class WriteView : KeyspaceView
         set => Layers.Top.UsesFifthLevelForms = value;
     }
 
+    /// <summary>The cluster is at level 7 or higher, so collections may take forms that a program of level 6 cannot read. No result depends on it.</summary>
+    public bool UsesSeventhLevelForms { get; set; }
+
     /// <inheritdoc cref="StoreOptions.Compresses"/>
     internal bool Compresses { get; init; }
 
@@ -568,8 +571,10 @@ public sealed class WriteView : KeyspaceView
         {
             // Its head and its payload both depend on the key's time.
             var metadata = ValueHead.Metadata(like, Layouts[info.Kind]);
-            length = ValueHead.Write(head, info, Layout.ReadId(payload), ValueHead.ItemCount(like), metadata, order);
-            payload = default;
+            length = ValueHead.IsInline(like)
+                ? ValueHead.WriteInline(head, info, (int)ValueHead.ItemCount(like), metadata, order)
+                : ValueHead.Write(head, info, Layout.ReadId(payload), ValueHead.ItemCount(like), metadata, order);
+            payload = ValueHead.IsInline(like) ? ValueHead.InlineEntries(like, Layouts[info.Kind]) : default;
             _ = NoteItemTimes(table, key, expireAtMs, ItemTimes.Read(metadata), indexedMs: 0);
         }
         else
@@ -749,6 +754,7 @@ public sealed class WriteView : KeyspaceView
         TablesTaken = tablesTaken;
         Sizes = Layers.Top.Sizes is null ? null : _sizes;
         UsesSecondLevelForms = false;
+        UsesSeventhLevelForms = false;
         KeepsOrder = null;
         _published = state.Sequence;
         Revision = state.Revision;
