@@ -228,11 +228,6 @@ internal static partial class Log
         "Writes get -OOM: the data has reached maxmemory of {Limit} bytes, and the policy {Policy} makes no room. Raise maxmemory, or delete keys")]
     public static partial void MaxMemoryReached(ILogger logger, long limit, string policy);
 
-    [LoggerMessage(2043, LogLevel.Warning,
-        "The data has reached maxmemory of {Limit} bytes, and keys are evicted. Here that limit counts bytes on disk, which for small collections can be "
-        + "ten times Redis's memory. Raise it to keep as many keys as Redis did")]
-    public static partial void EvictionBegan(ILogger logger, long limit);
-
     [LoggerMessage(2042, LogLevel.Information, "Writes no longer get -OOM")]
     public static partial void MaxMemoryLeft(ILogger logger);
 

@@ -33,7 +33,7 @@ public sealed class CacheTests
     {
         using var cluster = Start(1, new ClusterOptions { WithFaults = true, Environment = new Dictionary<string, string> { ["KVFAULT_THREAD"] = "kv-flush" } });
         var first = cluster.WaitForLeader();
-        const string Shrunk = "for k=1,1000 do for f=0,30 do redis.call('HSET',k,f,f==0 and string.rep('x',600) or 1) end redis.call('HDEL',k,0) end";
+        const string Shrunk = "for k=1,30000 do redis.call('HSET',k,1,1) redis.call('HSET',k,0,string.rep('x',600)) redis.call('HDEL',k,0) end";
         Assert.False(Ask(first, "EVAL", Shrunk, 0).IsError);
         SetAll(first, "log", 10_000);
         Assert.Equal(":10000", Ask(first, "PDEL", "log*").ToString());
@@ -46,12 +46,12 @@ public sealed class CacheTests
         second.Faults.Set("fsync=delay:500");
         foreach (var policy in (string[])["noeviction", "allkeys-lru"])
         {
-            Assert.Equal("+OK", Ask(second, "CONFIG", "SET", "maxmemory", BytesMax / 4, "maxmemory-policy", policy).ToString());
+            Assert.Equal("+OK", Ask(second, "CONFIG", "SET", "maxmemory", BytesMax / 4 * 3, "maxmemory-policy", policy).ToString());
             SetAll(first, policy, 200);
-            Assert.InRange(UsedBytes(first), BytesMax / 2, long.MaxValue);
+            Assert.InRange(UsedBytes(first), BytesMax / 4 * 3, long.MaxValue);
         }
 
-        Assert.Equal(":1400", Ask(second, "DBSIZE").ToString());
+        Assert.Equal(":30400", Ask(second, "DBSIZE").ToString());
     }
 
     private static long UsedBytes(ClusterNode node) => long.Parse(RaftInfo.Parse(Ask(node, "INFO", "memory").Text).Fields["used_memory"]);

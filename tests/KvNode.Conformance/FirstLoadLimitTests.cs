@@ -4,7 +4,7 @@ using static KvNode.Conformance.RedisServers;
 
 namespace KvNode.Conformance;
 
-/// <summary>Keys that fit under the <c>maxmemory</c> of a Redis, and take more here.</summary>
+/// <summary>The keys of a Redis take more than the <c>maxmemory</c> of the node.</summary>
 public sealed partial class FirstLoadLimitTests : IDisposable
 {
     private const int Hashes = 600;
@@ -67,5 +67,5 @@ public sealed partial class FirstLoadLimitTests : IDisposable
         Assert.Contains("evicted_keys:0\r", client.Call("INFO", "stats").Text, StringComparison.Ordinal);
     }
 
-    private void Fill(string prefix) => Do(_redis, $"EVAL for\ti=1,{Hashes}\tdo\tfor\tf=1,100\tdo\tredis.call('HSET','{prefix}'..i,'field'..f,f)end\tend\treturn(1) 0");
+    private void Fill(string prefix) => Do(_redis, $"EVAL for\ti=1,{Hashes}\tdo\tfor\tf=1,100\tdo\tredis.call('HSET','{prefix}'..i,'field'..f,('v'):rep(40))end\tend\treturn(1) 0");
 }

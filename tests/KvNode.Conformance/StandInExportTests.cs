@@ -181,6 +181,20 @@ public sealed class StandInExportTests : IDisposable
         Assert.Contains("has changed since", Refusal(AppendOnly), StringComparison.Ordinal);
     }
 
+    /// <summary>Redis 7.0 has no TTLs of fields, so their file has a later version, and lacks nothing.</summary>
+    [Theory]
+    [InlineData(Oracle.Valkey9, Oracle.Valkey9)]
+    [InlineData(Oracle.Redis7, Oracle.Redis8)]
+    public void ABackupJobWithRedisCliGetsAFileForTheReplacedServer(Oracle replaced, Oracle reader)
+    {
+        _ = Stop(StartRedis(replaced, Volume), "SET old 1", "SAVE");
+        using var node = Start();
+        Run("HSET h f 1 g 2", $"HPEXPIREAT h {Later} FIELDS 1 f", "XADD s 1-1 f v");
+        _ = Tool.RunOk("redis-cli", ["-p", $"{_line.Port}", "--rdb", _elsewhere.Sub("dump.rdb")]);
+        var restored = StartRedis(reader, _elsewhere.Path);
+        Assert.Equal((":3", $"[:{Later}]"), (Do(restored, "DBSIZE"), Do(restored, "HPEXPIRETIME h FIELDS 1 f")));
+    }
+
     /// <summary>These servers load a transaction with the rights of <c>default</c>.</summary>
     [Theory]
     [InlineData(Oracle.Redis7)]
@@ -385,14 +399,6 @@ public sealed class StandInExportTests : IDisposable
         var back = StartRedis(Oracle.Redis7, Volume, "--appendonly", "yes");
         Assert.Equal("\"1\"", Do(back, "GET old"));
         Assert.Contains("ann", Do(back, "XPENDING s g"), StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public void TheFirstEvictionSaysHowTheLimitDiffersFromRediss()
-    {
-        using var node = Start("--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru");
-        Run([.. Enumerable.Range(0, 20).Select(static key => $"SET {key} {new string('x', 100_000)}")]);
-        Assert.Contains("Raise it to keep as many keys as Redis did", node.LogWith("keys are evicted"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -12,6 +12,13 @@ public sealed class LiveSizeTests : IDisposable
 
     private static readonly int[] Databases = [0, 1, 300];
 
+    private static readonly ValueLayouts Layouts = new(new ValueLayout(TestLayouts.OfMaps.Tag)
+    {
+        ItemKinds = "m",
+        Packing = ItemPacking.ByName,
+        PackedSize = new(static (_, name, value) => PackedSize.OfText(name) + PackedSize.OfText(value), ItemsMax: DiskSizes.WalkedItemsMax / 2),
+    });
+
     private readonly DiskTestDirectory _directory = new();
     private readonly HeldFlushes _flushes = new();
     private bool _isFlushHeld;
@@ -52,7 +59,7 @@ public sealed class LiveSizeTests : IDisposable
         }
 
         Assert.InRange(exact, Batches / 10, Batches);
-        Assert.Empty(Store.Verify(_directory.Path, TestLayouts.All).Findings);
+        Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
         using var again = Open();
         Assert.True(again.Size.IsExact);
         AssertCounted(again);
@@ -66,6 +73,24 @@ public sealed class LiveSizeTests : IDisposable
         Assert.Equal((0, false), (store.Size.Bytes, store.Size.IsExact));
         store.Checkpoint();
         AssertCounted(store);
+    }
+
+    /// <summary>By the counted size, a compaction would promise room that it cannot free, and run again and again.</summary>
+    [Fact]
+    public void ACompactionIsPredictedByTheStoredSize()
+    {
+        using var store = Open();
+        using (var batch = new TestBatch(store, index: 1))
+        {
+            for (var i = 0; i < 20_000; i++)
+            {
+                using var map = batch.View.Map(BitConverter.GetBytes(i / 20));
+                _ = map.Set([(byte)(i % 20)], "v"u8);
+            }
+        }
+
+        store.Checkpoint();
+        Assert.InRange(store.CompactedBytes, 5 * store.Size.Bytes, store.Size.StoredBytes);
     }
 
     /// <summary>An earlier program knows nothing of the sizes, and leaves them as they were.</summary>
@@ -82,7 +107,7 @@ public sealed class LiveSizeTests : IDisposable
         using (var disk = DiskKeyspace.Open(Store.FolderIn(_directory.Path), new DiskOptions()))
         {
             using var writer = disk.BeginWrite();
-            DiskSizes.WriteItems(writer, Layout.FirstId, bytes: 1);
+            DiskSizes.WriteItems(writer, Layout.FirstId, new RecordSize(1, 1));
             writer.SetState(writer.Before.State with { AppliedIndex = 3 });
             writer.Commit();
         }
@@ -100,7 +125,7 @@ public sealed class LiveSizeTests : IDisposable
             AssertCounted(store);
         }
 
-        Assert.Empty(Store.Verify(_directory.Path, TestLayouts.All).Findings);
+        Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
     }
 
     private static void AssertCounted(Store store)
@@ -114,12 +139,12 @@ public sealed class LiveSizeTests : IDisposable
             using var keys = view.Scan();
             while (keys.MoveNext())
             {
-                var head = HeadSize.Of(keys.Key.Length, keys.Records.StoredHead);
-                walked += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : Collection.MeasureItems(view, head.Id, head.Kind).Bytes), head.ExpireAtMs);
+                var head = HeadSize.Of(keys.Key.Length, keys.Records.StoredHead, Layouts);
+                walked += ByteCounts.Of(head.Size + (head.Id == 0 ? default : Collection.MeasureItems(view, head.Id, head.Layout).Size), head.ExpireAtMs);
             }
         }
 
-        Assert.Equal(walked, new ByteCounts(store.Size.Bytes, store.Size.ExpiringBytes));
+        Assert.Equal((walked.All, walked.Expiring), (store.Size.Bytes, store.Size.ExpiringBytes));
     }
 
     private static byte[] KeyOf(int number) => Encoding.ASCII.GetBytes($"{(number % 2 == 0 ? 'a' : 'z')}{number}{new string('x', number == 7 ? 600 : 0)}");
@@ -230,7 +255,7 @@ public sealed class LiveSizeTests : IDisposable
 
     private Store Open() => Store.Open(_directory.Path, new StoreOptions
     {
-        Layouts = TestLayouts.All,
+        Layouts = Layouts,
         FlushInterval = TimeSpan.FromDays(1),
         Fatal = static e => throw new InvalidOperationException("the store gave up", e),
     });

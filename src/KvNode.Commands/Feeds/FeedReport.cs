@@ -27,7 +27,7 @@ internal sealed record FeedReport(int Database, string Key, string Prefix, FeedR
         if (feeds.Count > 0)
         {
             Write("kvnode_feed_entries", "gauge", "Entries in the stream of a change feed.", static record => record.Extent.Length);
-            Write("kvnode_feed_bytes", "gauge", "Bytes of these entries, as maxmemory counts them.", static record => record.Extent.Bytes);
+            Write("kvnode_feed_bytes", "gauge", "Bytes of these entries on disk.", static record => record.Extent.Bytes);
             Write("kvnode_feed_resets_total", "counter", "Entries that told the readers to list the keys again.", static record => record.Resets);
         }
 

@@ -16,7 +16,6 @@ internal sealed class MaxMemoryWatch(ILogger log)
     private readonly LogRateLimiter _refusalLines = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private long _refusals;
     private bool _hasWarned;
-    private bool _hasLoggedEviction;
     private bool _hasLoggedRefusal;
 
     /// <summary>Once a second.</summary>
@@ -36,13 +35,6 @@ internal sealed class MaxMemoryWatch(ILogger log)
         {
             _hasLoggedRefusal = false;
             Log.MaxMemoryLeft(log);
-        }
-
-        // This limit was chosen for a Redis.
-        if (!_hasLoggedEviction && node.Export is not null && Interlocked.Read(ref node.Stats.EvictedKeys) > 0)
-        {
-            _hasLoggedEviction = true;
-            Log.EvictionBegan(log, limit);
         }
 
         if (bytes <= limit * RelaxedShare)

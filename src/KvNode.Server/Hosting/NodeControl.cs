@@ -7,6 +7,7 @@ using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Features;
+using KvNode.Protocol.Rdb;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Snapshots;
@@ -59,6 +60,8 @@ internal sealed class NodeControl(
     public required MemberCondition? Condition { get; init; }
 
     public IRdbExport? Export { get; set; }
+
+    public RdbFormat? ReplacedFormat => Export?.Format;
 
     public RaftEngine Engine => engine;
 

@@ -2,14 +2,24 @@ using System.Runtime.CompilerServices;
 
 namespace KvNode.Storage;
 
-/// <summary>Bytes of live data, and the part of them that belongs to keys which expire.</summary>
-internal readonly record struct ByteCounts(long All, long Expiring)
+/// <summary>The two sizes of a record: what <c>maxmemory</c> counts, and about what it takes in LMDB without compression.</summary>
+internal readonly record struct RecordSize(long Counted, long Stored)
 {
-    public static ByteCounts operator +(ByteCounts left, ByteCounts right) => new(left.All + right.All, left.Expiring + right.Expiring);
+    public static RecordSize operator +(RecordSize left, RecordSize right) => new(left.Counted + right.Counted, left.Stored + right.Stored);
 
-    public static ByteCounts operator -(ByteCounts left, ByteCounts right) => new(left.All - right.All, left.Expiring - right.Expiring);
+    public static RecordSize operator -(RecordSize left, RecordSize right) => new(left.Counted - right.Counted, left.Stored - right.Stored);
+}
+
+/// <summary>The counted bytes of live data, the part of them that belongs to keys which expire, and the stored bytes. Only the disk has the last.</summary>
+internal readonly record struct ByteCounts(long All, long Expiring, long Stored = 0)
+{
+    public static ByteCounts operator +(ByteCounts left, ByteCounts right) => new(left.All + right.All, left.Expiring + right.Expiring, left.Stored + right.Stored);
+
+    public static ByteCounts operator -(ByteCounts left, ByteCounts right) => new(left.All - right.All, left.Expiring - right.Expiring, left.Stored - right.Stored);
 
     public static ByteCounts Of(long bytes, long expireAtMs) => new(bytes, expireAtMs == 0 ? 0 : bytes);
+
+    public static ByteCounts Of(RecordSize size, long expireAtMs) => Of(size.Counted, expireAtMs) with { Stored = size.Stored };
 }
 
 /// <summary>The numbers under which tables have their bytes: a table of user keys its own, and the system database 64. PERSISTED.</summary>
@@ -24,42 +34,86 @@ internal static class SizeSlots
     public static int After(int slot) => slot == OfSystem ? Tables.FirstFurther : slot + 1;
 }
 
-/// <summary>The size of a key without its items. The default stands for no key.</summary>
+/// <summary>The size of a key without the items that have records of their own. The default stands for no key.</summary>
 /// <param name="Id">Of the items that count beside it; 0: there are none.</param>
-internal readonly record struct HeadSize(long Bytes, ulong Id, long ExpireAtMs, ValueKind Kind = ValueKind.String)
+/// <param name="Layout">Null for a string, and for a type that this program does not know.</param>
+internal readonly record struct HeadSize(RecordSize Size, ulong Id, long ExpireAtMs, ValueLayout? Layout = null)
 {
     /// <param name="stored">Empty: there is no key.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static HeadSize Of(int keyBytes, ReadOnlySpan<byte> stored)
+    public static HeadSize Of(int keyBytes, ReadOnlySpan<byte> stored, ValueLayouts layouts)
     {
         if (stored.IsEmpty)
         {
             return default;
         }
 
-        var expireAtMs = ValueHead.ExpireAt(stored);
-        var bytes = (long)RecordSizes.KeyOverhead + keyBytes + ValueHead.PlainLength(stored) + (expireAtMs == 0 ? 0 : RecordSizes.IndexOverhead + keyBytes);
-        if (!ValueHead.IsInChunks(stored))
+        var (expireAtMs, length) = (ValueHead.ExpireAt(stored), ValueHead.PlainLength(stored));
+        var size = new RecordSize(
+            (long)RecordSizes.CountedKeyOverhead + keyBytes + length + (expireAtMs == 0 ? 0 : RecordSizes.CountedExpiryOverhead),
+            (long)RecordSizes.KeyOverhead + keyBytes + length + (expireAtMs == 0 ? 0 : RecordSizes.IndexOverhead + keyBytes));
+        if (ValueHead.Kind(stored) != ValueKind.String)
         {
-            return new HeadSize(bytes, ValueHead.CollectionId(stored), expireAtMs, ValueHead.Kind(stored));
+            var layout = layouts.Find(ValueHead.Kind(stored));
+            return new HeadSize(size with { Counted = size.Counted + OfPacking(stored, layout) }, ValueHead.CollectionId(stored), expireAtMs, layout);
         }
 
-        var chunks = ValueHead.ItemCount(stored);
-        return new HeadSize(bytes + Math.Min(chunks * StringChunks.Bytes, StringChunks.LengthOf(stored)) + (chunks * RecordSizes.IndexOverhead), 0, expireAtMs);
+        if (ValueHead.IsInChunks(stored))
+        {
+            var chunks = ValueHead.ItemCount(stored);
+            var bytes = Math.Min(chunks * StringChunks.Bytes, StringChunks.LengthOf(stored));
+            size += new RecordSize(bytes, bytes + (chunks * RecordSizes.IndexOverhead));
+        }
+
+        return new HeadSize(size, Id: 0, expireAtMs);
+    }
+
+    /// <summary>What <see cref="PackedSize"/> adds to the length of a collection's head, or takes from it. Each write asks, so it walks no entries.</summary>
+    private static long OfPacking(ReadOnlySpan<byte> stored, ValueLayout? layout)
+    {
+        if (layout?.PackedSize is not { } packed)
+        {
+            return 0;
+        }
+
+        var items = ValueHead.CountWithoutTimes(stored);
+        if (!ValueHead.IsInline(stored))
+        {
+            return items > packed.ItemsMax ? items * RecordSizes.ItemOverhead : 0;
+        }
+
+        // Two items share an entry. Its score takes 8 bytes here, and does not count.
+        if (layout.Packing == ItemPacking.ByValue)
+        {
+            return -(items / 2 * sizeof(double));
+        }
+
+        var payload = ValueHead.Payload(stored);
+        return payload.Length <= items * PackedSize.IntegerBytesMax ? PackedSize.OfShortTexts(payload) - payload.Length : 0;
     }
 }
 
-/// <summary>The size of a record is its uncompressed length and a fixed overhead, which stands for LMDB's headers and the free part of its pages.</summary>
-/// <remarks>PERSISTED: the record <c>sizes</c> holds sums of these.</remarks>
+/// <summary>The stored size of a record is its uncompressed length and a fixed overhead, which stands for LMDB's headers and the free part of its pages.
+/// The counted size has the overheads of Redis instead.</summary>
+/// <remarks>PERSISTED: the record <c>sizes</c> holds sums of both. A change of either needs a new <see cref="DiskSizes.Version"/>.</remarks>
 internal static class RecordSizes
 {
     public const int KeyOverhead = 56;
     public const int ItemOverhead = 24;
     public const int IndexOverhead = 32;
 
-    /// <param name="nameBytes">With the collection's id and the kind of the item.</param>
-    public static long OfItem(int nameBytes, int valueBytes) => (long)ItemOverhead + nameBytes + valueBytes;
+    // With the 9 bytes of each head, and the 8 of a time of expiry, a key counts 32 bytes and a TTL 16.
+    public const int CountedKeyOverhead = 23;
+    public const int CountedExpiryOverhead = 8;
 
-    /// <summary>The same for an item that may come from the disk.</summary>
-    public static long OfItem(int nameBytes, ValueKind kind, ReadOnlySpan<byte> item) => OfItem(nameBytes, CompressedText.LengthOfItem(kind, item));
+    /// <param name="nameBytes">With the collection's id and the kind of the item.</param>
+    public static long StoredOfItem(int nameBytes, int valueBytes) => (long)ItemOverhead + nameBytes + valueBytes;
+
+    /// <param name="name">With the collection's id and the kind of the item.</param>
+    /// <param name="item">From the disk it may be compressed.</param>
+    public static RecordSize OfItem(ValueLayout? layout, ReadOnlySpan<byte> name, ReadOnlySpan<byte> item)
+    {
+        var stored = StoredOfItem(name.Length, CompressedText.LengthOfItem(layout?.Tag ?? default, item));
+        return new RecordSize(layout?.PackedSize?.OfItem(name[sizeof(ulong)], name[Layout.ItemPrefixBytes..], item) ?? stored, stored);
+    }
 }

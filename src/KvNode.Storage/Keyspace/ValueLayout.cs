@@ -40,6 +40,9 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>How a small collection keeps its items in its head.</summary>
     public ItemPacking Packing { get; init; }
 
+    /// <summary>Null: its items count for <c>maxmemory</c> as they are stored. The two layouts of one type have the same.</summary>
+    public PackedSize? PackedSize { get; init; }
+
     /// <summary>A small collection may have a <see cref="StoredOrder"/>.</summary>
     public bool MayHaveOrder { get; init; }
 

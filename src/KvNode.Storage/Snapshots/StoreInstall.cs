@@ -382,15 +382,15 @@ public sealed class StoreInstall : IDisposable
         // Ids and names ascend, so the table of items is filled from front to back.
         var id = _nextCollectionId++;
         PutKey(writer, table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata, reader.Order)]);
-        var (firstKind, expireAtMs, bytes) = ((byte)reader.Layout.ItemKinds[0], ValueHead.ExpireAt(head), 0L);
+        var (firstKind, expireAtMs, bytes) = ((byte)reader.Layout.ItemKinds[0], ValueHead.ExpireAt(head), default(RecordSize));
         for (_taken.Open(inline, firstKind, default); _taken.MoveNext();)
         {
-            bytes += PutItem(writer, reader.Info.Kind, id, firstKind, _taken.Name, _taken.Value);
+            bytes += PutItem(writer, reader.Layout, id, firstKind, _taken.Name, _taken.Value);
         }
 
         for (; hasItem; hasItem = TryReadItem(reader, out value))
         {
-            bytes += PutItem(writer, reader.Info.Kind, id, KindOf(reader, out var name), name, value);
+            bytes += PutItem(writer, reader.Layout, id, KindOf(reader, out var name), name, value);
         }
 
         _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(bytes, expireAtMs);
@@ -401,12 +401,12 @@ public sealed class StoreInstall : IDisposable
     }
 
     // A function of its own, so that only a large collection pays for the closure.
-    private static void DeferSize(InstallWriter writer, ulong id, long bytes) => writer.Defer(disk => DiskSizes.WriteItems(disk, id, bytes));
+    private static void DeferSize(InstallWriter writer, ulong id, RecordSize bytes) => writer.Defer(disk => DiskSizes.WriteItems(disk, id, bytes));
 
     private void PutKey(InstallWriter writer, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
     {
-        var head = HeadSize.Of(key.Length, stored);
-        _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Bytes, head.ExpireAtMs);
+        var head = HeadSize.Of(key.Length, stored, _store.Layouts);
+        _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Size, head.ExpireAtMs);
         writer.PutStored(table, key, _compressor is null ? stored : _compressor.OfKey(table, key, stored));
     }
 
@@ -436,12 +436,12 @@ public sealed class StoreInstall : IDisposable
         new($"corrupt: the items of the key {KeyText.Show(reader.Key)} contradict each other");
 
     /// <returns>Its size.</returns>
-    private long PutItem(InstallWriter writer, ValueKind tag, ulong id, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    private RecordSize PutItem(InstallWriter writer, ValueLayout layout, ulong id, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
         var nameBytes = Collection.PrefixBytes + name.Length;
         _itemName = _itemName.Length < nameBytes ? new byte[Math.Max(ValueBytesFirst, nameBytes)] : _itemName;
-        writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, kind, name), _compressor is null ? value : _compressor.OfItem(tag, value));
-        return RecordSizes.OfItem(nameBytes, value.Length);
+        writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, kind, name), _compressor is null ? value : _compressor.OfItem(layout.Tag, value));
+        return RecordSizes.OfItem(layout, _itemName.AsSpan(0, nameBytes), value);
     }
 
     // Reads the value in hand behind a head. The buffer grows with the bytes that are there, not with those that are claimed.

@@ -53,8 +53,8 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
     /// <summary>The error that says why nobody may get the file; null: there is none.</summary>
     public string? Refusal { get; private set; }
 
-    /// <summary>The version of an <see cref="Export"/>; null: the oldest one that holds the parts.</summary>
-    private RdbFormat? Format { get; init; }
+    /// <summary>The version of the file; null: the oldest one that holds the parts.</summary>
+    public RdbFormat? Format { get; init; }
 
     private byte[] Fields { get; init; } = [];
 
@@ -73,6 +73,21 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         }
 
         return writer.Refusal is { } refusal ? throw new InvalidDataException(refusal["ERR ".Length..]) : writer._gaps;
+    }
+
+    /// <summary>A file of this version can have the view's functions and the TTLs of its hash fields.</summary>
+    public static bool Holds(RdbFormat format, KeyspaceView view)
+    {
+        foreach (var database in format.HasFieldTimes ? [] : view.ListDatabases())
+        {
+            view.Database = database;
+            if (view.TimedCounts.Keys > 0)
+            {
+                return false;
+            }
+        }
+
+        return format.HasFunctions || FunctionStore.Names(view).Count == 0;
     }
 
     public void Dispose() => _piece.Dispose();

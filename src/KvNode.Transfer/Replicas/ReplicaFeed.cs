@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Transfer.ReplicaOf;
@@ -114,8 +115,11 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         // A plain server needs hidden keys too, because it does not know when they come to be served.
         var slots = isServer && !replica.KnowsSlots ? null : SlotTable.In(view)?.SlotsIn(SlotState.Served);
 
+        // A backup job that ran against the replaced server needs a file which that server loads.
+        var format = !isServer && feeds.ReplacedFormat is { } replaced && FullSyncWriter.Holds(replaced, view) ? replaced : (RdbFormat?)null;
+
         // Redis wants to know the length before.
-        using var counted = new FullSyncWriter(view, Beat, isReal: false) { Slots = slots };
+        using var counted = new FullSyncWriter(view, Beat, isReal: false) { Slots = slots, Format = format };
         var length = counted.WriteFile(isServer ? CopyParts.Keys : replica.Filter ?? CopyParts.All);
         if ((counted.Refusal ?? (replica.KnowsSlots && SpreadRule.In(view).HasAnchor ? $"ERR {SlotNote.SpreadRefusal}" : null)) is { } refusal)
         {
@@ -132,7 +136,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         }
 
         Send(Encoding.ASCII.GetBytes($"${length}\r\n"));
-        using var copy = new FullSyncWriter(view, Send, isReal: true) { Slots = slots };
+        using var copy = new FullSyncWriter(view, Send, isReal: true) { Slots = slots, Format = format };
         var sent = copy.WriteFile(counted.Found);
         Invariant.Check(sent == length, "a copy has the length that was announced", (ulong)sent, (ulong)length);
         _ = commandBytes == 0 ? 0 : copy.WriteCommands();

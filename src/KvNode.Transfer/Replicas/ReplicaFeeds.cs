@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Features;
+using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -17,6 +18,9 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
     public ReplicaBacklog? Backlog => stream.Backlog;
 
     public ServerStats Stats => host.Stats;
+
+    /// <inheritdoc cref="IFeatureHost.ReplacedFormat"/>
+    public RdbFormat? ReplacedFormat => host.ReplacedFormat;
 
     /// <summary>A replica has connected since the node started.</summary>
     public bool HaveServed { get; private set; }

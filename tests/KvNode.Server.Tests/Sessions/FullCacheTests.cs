@@ -60,7 +60,7 @@ public sealed class FullCacheTests : IAsyncLifetime
         Set(4250, 10_000, "EX", "3600");
         AwaitLimit(4 * Megabyte);
         Assert.Equal(4250, Count(0, 4250));
-        Assert.InRange(Count(4250, 10_000), 5100, 5200);
+        Assert.InRange(Count(4250, 10_000), 6700, 6800);
     }
 
     [Fact]
@@ -81,7 +81,7 @@ public sealed class FullCacheTests : IAsyncLifetime
     {
         Limit(Megabyte / 8, "volatile-lru");
         var taken = Enumerable.Range(0, 1000).TakeWhile(i => Client.Text("SET", KeyOf(i), Value) == "+OK").Count();
-        Assert.InRange(taken, 300, 340);
+        Assert.InRange(taken, 340, 360);
         Assert.InRange(Store.Size.Bytes, Megabyte / 8, (Megabyte / 8) + 500);
     }
 

@@ -2,6 +2,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Costs;
+using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -42,6 +43,9 @@ internal interface IFeatureHost
 
     /// <summary>The bound that the next entry will carry, as far as this node knows.</summary>
     MemoryBound WriteMemory => default;
+
+    /// <summary>The version of the files of the server whose place this node has taken; null: there was none.</summary>
+    RdbFormat? ReplacedFormat => null;
 
     /// <summary>The cluster's time: milliseconds since 1970.</summary>
     long TimeMs { get; }

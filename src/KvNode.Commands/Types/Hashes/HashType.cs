@@ -16,7 +16,11 @@ internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings
     public const int PackedFieldsMax = 512;
     public const int PackedBytesMax = 64;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", Packing = ItemPacking.ByName, MayHaveOrder = true };
+    /// <summary>The other items hold the time of a field, which takes about 9 bytes in Redis.</summary>
+    public static PackedSize PackedSize { get; } =
+        new(static (kind, field, value) => kind == Collection.Member ? PackedSize.OfText(field) + PackedSize.OfText(value) + 2 : 3, ItemsMax: 512);
+
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", Packing = ItemPacking.ByName, PackedSize = PackedSize, MayHaveOrder = true };
 
     public override ReadOnlySpan<byte> Name => "hash"u8;
 

@@ -13,6 +13,7 @@ internal sealed class TimedHashType : DataType
         MetadataBytes = ItemTimes.MetadataBytes,
         ItemKinds = ItemTimes.Kinds,
         Packing = ItemPacking.Timed,
+        PackedSize = HashType.PackedSize,
         MayHaveOrder = true,
         Check = new ItemCheck(Fingerprint, static id => $"hash {id} has times of fields that contradict each other"),
     };

@@ -16,7 +16,13 @@ internal sealed class ListType() : PlainType(ItemParts.Value, (1, RdbForm.String
     // Redis's list-max-listpack-size of -2.
     private const int PackedBytesMax = 8192;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "l", MetadataBytes = 8, Packing = ItemPacking.Numbered };
+    public override ValueLayout Layout { get; } = new(Tag)
+    {
+        ItemKinds = "l",
+        MetadataBytes = 8,
+        Packing = ItemPacking.Numbered,
+        PackedSize = new(static (_, _, element) => PackedSize.OfText(element) + 1),
+    };
 
     public override ReadOnlySpan<byte> Name => "list"u8;
 

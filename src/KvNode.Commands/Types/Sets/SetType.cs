@@ -17,7 +17,13 @@ internal sealed class SetType() : PlainType(ItemParts.Name, (2, RdbForm.Strings)
     public const int PackedMembersMax = 128;
     public const int PackedBytesMax = 64;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", Packing = ItemPacking.ByName, MayHaveOrder = true };
+    public override ValueLayout Layout { get; } = new(Tag)
+    {
+        ItemKinds = "m",
+        Packing = ItemPacking.ByName,
+        PackedSize = new(static (_, member, _) => PackedSize.OfText(member), ItemsMax: 512),
+        MayHaveOrder = true,
+    };
 
     public override ReadOnlySpan<byte> Name => "set"u8;
 

@@ -23,6 +23,9 @@ internal sealed class SortedSetType() : PlainType(
     {
         ItemKinds = "ms",
         Packing = ItemPacking.ByValue,
+
+        // A member has two items, and the name of the second begins with the score. Each counts half, so that a sample of one kind tells the size.
+        PackedSize = new(static (kind, name, _) => (PackedSize.OfText(kind == Collection.Member ? name : name[sizeof(double)..]) + 3) / 2, ItemsMax: 2 * 128),
         Check = new(SortedSetValue.Fingerprint, static id => $"sorted set {id} has members whose scores do not agree with its order"),
     };
 

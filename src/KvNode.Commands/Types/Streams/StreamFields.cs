@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 
@@ -16,6 +17,9 @@ internal ref struct StreamFields
 
     private const int ShortMax = 254;
 
+    // The id, the flags and the count of an entry in Redis.
+    private const int PackedEntryBytes = 8;
+
     private ReadOnlySpan<byte> _rest;
 
     public StreamFields(ReadOnlySpan<byte> entry)
@@ -27,6 +31,8 @@ internal ref struct StreamFields
     /// <summary>Fields and values together.</summary>
     public int Words { get; }
 
+    private readonly bool HasWord => HasNumber(_rest) && (uint)ReadNumber(_rest) <= _rest.Length - NumberBytesAt(_rest);
+
     /// <summary>Reads a number at the beginning of the bytes.</summary>
     public static int ReadNumber(ReadOnlySpan<byte> bytes) => IsLong(bytes[0]) ? BinaryPrimitives.ReadInt32BigEndian(bytes[1..]) : bytes[0];
 
@@ -35,6 +41,24 @@ internal ref struct StreamFields
 
     /// <summary>The bytes that a word takes.</summary>
     public static long BytesOf(int length) => (length <= ShortMax ? 1L : NumberBytesMax) + length;
+
+    /// <summary>About what an entry takes in Redis, which keeps the fields once for many entries. So only long fields count.
+    /// A damaged entry counts up to its flaw.</summary>
+    public static long PackedBytesOf(ReadOnlySpan<byte> entry)
+    {
+        var bytes = (long)PackedEntryBytes;
+        var isValue = false;
+        for (var fields = HasNumber(entry) ? new StreamFields(entry) : default; fields.HasWord; isValue = !isValue)
+        {
+            var word = fields.Next();
+            if (isValue || word.Length > PackedSize.IntegerBytesMax)
+            {
+                bytes += PackedSize.OfText(word) + 1;
+            }
+        }
+
+        return bytes;
+    }
 
     public static int WriteNumber(Span<byte> target, int number)
     {
@@ -66,10 +90,14 @@ internal ref struct StreamFields
         return word;
     }
 
+    private static int NumberBytesAt(ReadOnlySpan<byte> bytes) => IsLong(bytes[0]) ? NumberBytesMax : 1;
+
+    private static bool HasNumber(ReadOnlySpan<byte> bytes) => !bytes.IsEmpty && bytes.Length >= NumberBytesAt(bytes);
+
     private int ReadNumber()
     {
         var number = ReadNumber(_rest);
-        _rest = _rest[(IsLong(_rest[0]) ? NumberBytesMax : 1)..];
+        _rest = _rest[NumberBytesAt(_rest)..];
         return number;
     }
 }

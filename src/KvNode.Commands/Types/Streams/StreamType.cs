@@ -10,7 +10,14 @@ internal sealed class StreamType : DataType
 {
     public const ValueKind Tag = (ValueKind)5;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "egipqu", MetadataBytes = 80, MayBeEmpty = true, ReportsItems = true };
+    public override ValueLayout Layout { get; } = new(Tag)
+    {
+        ItemKinds = "egipqu",
+        MetadataBytes = 80,
+        MayBeEmpty = true,
+        ReportsItems = true,
+        PackedSize = new(static (kind, name, value) => kind == StreamValue.EntryKind ? StreamFields.PackedBytesOf(value) : name.Length + value.Length),
+    };
 
     public override ReadOnlySpan<byte> Name => "stream"u8;
 

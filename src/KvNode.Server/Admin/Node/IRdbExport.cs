@@ -1,4 +1,5 @@
 using KvNode.Commands.Clients;
+using KvNode.Protocol.Rdb;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
@@ -7,6 +8,9 @@ namespace KvNode.Server.Admin;
 internal interface IRdbExport
 {
     ExportStatus Status { get; }
+
+    /// <summary>The version that the replaced server reads; null: it is not known.</summary>
+    RdbFormat? Format { get; }
 
     /// <summary>Redis would keep append-only files, or has left some.</summary>
     bool HasAppendOnlyFiles { get; }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text;
 using KvNode.Commands.Clients;
+using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Admin;
@@ -80,6 +81,8 @@ internal sealed class RdbExport : IRdbExport
             return Volatile.Read(ref _baseBegan) is not 0 and var began ? status with { IsRewriting = true, RewriteBegan = began } : status;
         }
     }
+
+    public RdbFormat? Format => _files.Note.Format ?? (_redis.IsValkey ? RdbFormat.Valkey9 : null);
 
     public bool HasAppendOnlyFiles => Appended != ExportTargets.None || _files.HadAppendOnlyFiles;
 

@@ -34,11 +34,13 @@ internal static class RoomCheck
         return bytes > 0 && await AskAsync(host, time, target, bytes, stop) is { } refusal ? $"the target has no room for the {bytes} bytes of these slots: {refusal}" : null;
     }
 
-    /// <summary>The part of the slots in <c>used_memory</c>.</summary>
+    /// <summary>The part of the slots in <c>used_memory</c> under a <c>maxmemory</c>, and else on the disk.</summary>
+    /// <remarks>The target holds the one number against both. It looks at its disks again during the copy, so there a low number does no harm.</remarks>
     private static long Measure(IFeatureHost host, SlotSet slots, CancellationToken stop)
     {
         var bytes = 0L;
-        var walk = new TrimWalk(slots) { Found = (view, key) => bytes += view.EstimateBytes(key) };
+        var isLimited = host.Stats.Settings.MaxMemoryBytes > 0;
+        var walk = new TrimWalk(slots) { Found = (view, key) => bytes += isLimited ? view.EstimateBytes(key) : view.EstimateStoredBytes(key) };
         while (walk.Next(host.Store) is not null)
         {
             stop.ThrowIfCancellationRequested();

@@ -94,7 +94,7 @@ public static class DiskVerifier
                     if (findings.Lines.Count == 0)
                     {
                         progress?.Begin("verifying the sizes");
-                        SizeCheck.Run(reader, findings, cancellation);
+                        SizeCheck.Run(reader, layouts, findings, cancellation);
                     }
                 }
             }

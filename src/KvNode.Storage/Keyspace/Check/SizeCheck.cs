@@ -4,7 +4,7 @@ namespace KvNode.Storage;
 internal static class SizeCheck
 {
     /// <summary>The records are sound.</summary>
-    public static void Run(DiskReader reader, Findings findings, CancellationToken cancellation)
+    public static void Run(DiskReader reader, ValueLayouts layouts, Findings findings, CancellationToken cancellation)
     {
         if (DiskSizes.Read(reader) is not { } sizes)
         {
@@ -20,14 +20,14 @@ internal static class SizeCheck
             for (; more && sizes.HasCounted(table, keys.Key); more = keys.MoveNext())
             {
                 cancellation.ThrowIfCancellationRequested();
-                var head = HeadSize.Of(keys.Key.Length, keys.StoredHead);
-                var itemBytes = head.Id == 0 ? 0 : DiskSizes.WalkItems(reader, head.Id, head.Kind);
-                if (head.Id != 0 && reader.TryGetSealed(DiskSizes.NameItems(head.Id), out var record) && ItemTimes.ReadNumber(record) != itemBytes)
+                var head = HeadSize.Of(keys.Key.Length, keys.StoredHead, layouts);
+                var itemBytes = head.Id == 0 ? default : DiskSizes.WalkItems(reader, head.Id, head.Layout);
+                if (head.Id != 0 && reader.TryGetSealed(DiskSizes.NameItems(head.Id), out var record) && DiskSizes.ReadItems(record) != itemBytes)
                 {
-                    findings.Add($"the items of key {KeyText.Show(keys.Key)} have {itemBytes} bytes, and their record says {ItemTimes.ReadNumber(record)}");
+                    findings.Add($"the items of key {KeyText.Show(keys.Key)} have {itemBytes}, and their record says {DiskSizes.ReadItems(record)}");
                 }
 
-                bytes += ByteCounts.Of(head.Bytes + itemBytes, head.ExpireAtMs);
+                bytes += ByteCounts.Of(head.Size + itemBytes, head.ExpireAtMs);
             }
 
             if (bytes != sizes.Tables[slot])

@@ -7,16 +7,19 @@ namespace KvNode.Storage;
 /// <remarks>
 /// PERSISTED in <c>sys</c>. The records are a node's own, and can be made again from the data.
 /// <code>
-/// sizes        applied index 8 | tables 1 | for each: slot 1, bytes 8, of keys that expire 8 | next slot 1, next key | checksum 4
-/// sized id 8   bytes of the collection's items 8 | checksum 4
+/// sizes        version 1, applied index 7 | tables 1 | for each: slot 1, counted bytes 8, of keys that expire 8, stored bytes 8 | next slot 1, next key | checksum 4
+/// sized id 8   counted bytes of the collection's items 8, stored bytes 8 | checksum 4
 /// </code>
 /// The number of tables and the slots are <see cref="ShortNumber"/>s.
-/// A program that does not know them moves the applied index without them, and so makes them void.
+/// A program that does not know them moves the applied index without them, and so makes them void. Records of another version are void too.
 /// </remarks>
 internal sealed class DiskSizes
 {
     /// <summary>A collection with more items has a record <c>sized</c>. A smaller one is walked.</summary>
     public const int WalkedItemsMax = 64;
+
+    /// <summary>Of the records, and of the rules in <see cref="RecordSizes"/>. Up to release 1.5.0 it was 0.</summary>
+    public const ulong Version = 1;
 
     /// <summary>The <see cref="NextSlot"/> when all keys are counted. No table has it.</summary>
     public const int NoSlot = SizeSlots.OfSystem + 1;
@@ -37,17 +40,17 @@ internal sealed class DiskSizes
     /// <returns>Null: the store has data, and no sizes of it.</returns>
     public static DiskSizes? Read(DiskReader reader)
     {
-        if (!reader.TryGetSealed(Key, out var record) || BinaryPrimitives.ReadUInt64BigEndian(record) != reader.State.AppliedIndex)
+        if (!reader.TryGetSealed(Key, out var record) || BinaryPrimitives.ReadUInt64BigEndian(record) != StampOf(reader.State.AppliedIndex))
         {
             return !reader.Counts.AsSpan().ContainsAnyExcept(default(KeyCounts)) && reader.Records == 0 ? new DiskSizes { NextSlot = NoSlot } : null;
         }
 
         var sizes = new DiskSizes();
         var rest = record[sizeof(ulong)..];
-        for (var left = ShortNumber.Take(ref rest); left > 0; left--, rest = rest[(2 * sizeof(long))..])
+        for (var left = ShortNumber.Take(ref rest); left > 0; left--, rest = rest[(3 * sizeof(long))..])
         {
             var slot = ShortNumber.Take(ref rest);
-            sizes.Tables[slot] = new ByteCounts(ItemTimes.ReadNumber(rest), ItemTimes.ReadNumber(rest[sizeof(long)..]));
+            sizes.Tables[slot] = new ByteCounts(ItemTimes.ReadNumber(rest), ItemTimes.ReadNumber(rest[sizeof(long)..]), ItemTimes.ReadNumber(rest[(2 * sizeof(long))..]));
         }
 
         sizes.NextSlot = ShortNumber.Take(ref rest);
@@ -56,25 +59,32 @@ internal sealed class DiskSizes
     }
 
     /// <summary>The bytes of a collection's items on disk.</summary>
-    public static long OfItems(DiskReader reader, ulong id, ValueKind kind) =>
-        reader.TryGetSealed(NameItems(id), out var record) ? ItemTimes.ReadNumber(record) : WalkItems(reader, id, kind);
+    public static RecordSize OfItems(DiskReader reader, ulong id, ValueLayout? layout) =>
+        reader.TryGetSealed(NameItems(id), out var record) ? ReadItems(record) : WalkItems(reader, id, layout);
 
-    public static long WalkItems(DiskReader reader, ulong id, ValueKind kind)
+    public static RecordSize ReadItems(ReadOnlySpan<byte> record) => new(ItemTimes.ReadNumber(record), ItemTimes.ReadNumber(record[sizeof(long)..]));
+
+    public static RecordSize WalkItems(DiskReader reader, ulong id, ValueLayout? layout)
     {
         Span<byte> prefix = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(prefix, id);
-        var bytes = 0L;
+        var size = default(RecordSize);
         using var items = reader.OpenCursor(Storage.Tables.Items);
         for (var more = items.SeekAtOrAfter(prefix); more && items.Key.StartsWith(prefix); more = items.MoveNext())
         {
-            bytes += RecordSizes.OfItem(items.Key.Length, kind, items.Value[..^RecordChecksum.Bytes]);
+            size += RecordSizes.OfItem(layout, items.Key, items.Value[..^RecordChecksum.Bytes]);
         }
 
-        return bytes;
+        return size;
     }
 
-    public static void WriteItems(DiskWriter writer, ulong id, long bytes) =>
-        writer.PutSealed(NameItems(id), ItemTimes.WriteNumber(stackalloc byte[sizeof(long)], bytes));
+    public static void WriteItems(DiskWriter writer, ulong id, RecordSize size)
+    {
+        Span<byte> record = stackalloc byte[2 * sizeof(long)];
+        _ = ItemTimes.WriteNumber(record, size.Counted);
+        _ = ItemTimes.WriteNumber(record[sizeof(long)..], size.Stored);
+        writer.PutSealed(NameItems(id), record);
+    }
 
     public static byte[] NameItems(ulong id)
     {
@@ -93,7 +103,7 @@ internal sealed class DiskSizes
     {
         var record = new ArrayBufferWriter<byte>();
         Span<byte> number = stackalloc byte[sizeof(long)];
-        record.Write(ItemTimes.WriteNumber(number, (long)appliedIndex));
+        record.Write(ItemTimes.WriteNumber(number, (long)StampOf(appliedIndex)));
         record.Write(ShortNumber.Write(number, Tables.End - Tables.AsSpan().Count(default(ByteCounts))));
         for (var slot = 0; slot < Tables.End; slot++)
         {
@@ -102,6 +112,7 @@ internal sealed class DiskSizes
                 record.Write(ShortNumber.Write(number, slot));
                 record.Write(ItemTimes.WriteNumber(number, Tables[slot].All));
                 record.Write(ItemTimes.WriteNumber(number, Tables[slot].Expiring));
+                record.Write(ItemTimes.WriteNumber(number, Tables[slot].Stored));
             }
         }
 
@@ -109,4 +120,6 @@ internal sealed class DiskSizes
         record.Write(NextKey);
         writer.PutSealed(Key, record.WrittenSpan);
     }
+
+    private static ulong StampOf(ulong appliedIndex) => (Version << 56) | appliedIndex;
 }

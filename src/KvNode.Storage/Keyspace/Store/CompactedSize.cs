@@ -5,7 +5,7 @@ namespace KvNode.Storage;
 /// of records, but before compression, and without the rest of a long value's last page: a value of 2.1 KB takes 4 KB in each copy.</summary>
 internal static class CompactedSize
 {
-    /// <param name="recordBytes">See <see cref="LiveSize.Bytes"/>. Null: they are not counted yet.</param>
+    /// <param name="recordBytes">See <see cref="LiveSize.StoredBytes"/>. Null: they are not counted yet.</param>
     public static long Estimate(DiskStatistics disk, long? recordBytes)
     {
         if (recordBytes is not { } allBytes)

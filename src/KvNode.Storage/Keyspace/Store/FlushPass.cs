@@ -62,7 +62,7 @@ internal sealed class FlushPass
         _clockMs = clockMs;
         _databases = databases;
         _counts = writer.ReadCounts();
-        _sizes = new FlushSizes(writer, databases);
+        _sizes = new FlushSizes(writer, layouts, databases);
         _progress = new FlushProgress(part => progress(part, _warmer.ColdReads));
         _progress.Plan(_warmer.WarmDue(clockMs, DueKeysMax));
         _compressor = new ValueCompressor(writer.RaiseLevel, disk.Map.PageBytes);
@@ -423,7 +423,7 @@ internal sealed class FlushPass
             _progress.Step(bytes: items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));
             if (!items.Current.IsTombstone && ranges.FindDeleting(Tables.Items, items.Current.Key, items.Current.Sequence, items.Current.Value) is null)
             {
-                var kind = _sizes.ChangeItem(items.Current.Key, items.Current.Value.Length);
+                var kind = _sizes.ChangeItem(items.Current.Key, items.Current.Value, isDeleted: false);
                 _writer.PutStored(Tables.Items, items.Current.Key, buffer.Compresses ? _compressor.OfItem(kind, items.Current.Value) : items.Current.Value);
             }
             else if (!items.IsOfNewCollection)
@@ -435,7 +435,7 @@ internal sealed class FlushPass
 
     private void DeleteItem(ReadOnlySpan<byte> name)
     {
-        _ = _sizes.ChangeItem(name, valueBytes: -1);
+        _ = _sizes.ChangeItem(name, value: default, isDeleted: true);
         _ = _writer.Delete(Tables.Items, name);
     }
 

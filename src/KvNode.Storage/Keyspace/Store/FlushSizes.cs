@@ -11,15 +11,16 @@ internal sealed class FlushSizes
     public const int CountedMax = 200_000;
 
     private readonly DiskWriter _writer;
+    private readonly ValueLayouts _layouts;
     private readonly DatabaseTables _databases;
     private readonly ulong _firstNewId;
 
     // The collections whose heads the transaction has written.
     private readonly Dictionary<ulong, Owner> _owners = [];
 
-    public FlushSizes(DiskWriter writer, DatabaseTables databases)
+    public FlushSizes(DiskWriter writer, ValueLayouts layouts, DatabaseTables databases)
     {
-        (_writer, _databases, _firstNewId) = (writer, databases, writer.Before.State.NextCollectionId);
+        (_writer, _layouts, _databases, _firstNewId) = (writer, layouts, databases, writer.Before.State.NextCollectionId);
         Sizes = DiskSizes.Read(writer.Before) ?? BeginAnew(writer);
         for (var table = 0; table < Sizes.Tables.End; table = Tables.After(table))
         {
@@ -42,14 +43,13 @@ internal sealed class FlushSizes
         }
         else if (old.Length != stored.Length && IsCounted(table, key))
         {
-            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(stored.Length - old.Length, ValueHead.ExpireAt(stored));
+            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(new RecordSize(stored.Length - old.Length, stored.Length - old.Length), ValueHead.ExpireAt(stored));
         }
     }
 
     /// <summary>The caller is about to store or delete an item.</summary>
-    /// <param name="valueBytes">Negative: it is deleted.</param>
     /// <returns>The type of its collection.</returns>
-    public ValueKind ChangeItem(ReadOnlySpan<byte> name, int valueBytes)
+    public ValueKind ChangeItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isDeleted)
     {
         var id = Layout.ReadId(name);
         ref var owner = ref CollectionsMarshal.GetValueRefOrNullRef(_owners, id);
@@ -58,9 +58,17 @@ internal sealed class FlushSizes
             return ValueKind.String;
         }
 
-        owner.Change += (valueBytes < 0 ? 0 : RecordSizes.OfItem(name.Length, valueBytes))
-            - (id < _firstNewId && _writer.TryGet(Tables.Items, name, out var old) ? RecordSizes.OfItem(name.Length, owner.Kind, old[..^RecordChecksum.Bytes]) : 0);
-        return owner.Kind;
+        if (!isDeleted)
+        {
+            owner.Change += RecordSizes.OfItem(owner.Layout, name, value);
+        }
+
+        if (id < _firstNewId && _writer.TryGet(Tables.Items, name, out var old))
+        {
+            owner.Change -= RecordSizes.OfItem(owner.Layout, name, old[..^RecordChecksum.Bytes]);
+        }
+
+        return owner.Layout?.Tag ?? ValueKind.String;
     }
 
     /// <summary>After all heads and items of the buffer.</summary>
@@ -74,9 +82,9 @@ internal sealed class FlushSizes
             }
 
             var recorded = FindItems(id);
-            if (recorded is null ? owner is { IsLarge: true, Slot: >= 0 } : owner.Change != 0)
+            if (recorded is null ? owner is { IsLarge: true, Slot: >= 0 } : owner.Change != default)
             {
-                DiskSizes.WriteItems(_writer, id, (recorded ?? Walk(id, owner.Kind)) + owner.Change);
+                DiskSizes.WriteItems(_writer, id, (recorded ?? Walk(id, owner.Layout)) + owner.Change);
             }
         }
 
@@ -101,18 +109,18 @@ internal sealed class FlushSizes
 
     private void ReplaceHead(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
     {
-        var (before, after) = (HeadSize.Of(key.Length, old), HeadSize.Of(key.Length, stored));
+        var (before, after) = (HeadSize.Of(key.Length, old, _layouts), HeadSize.Of(key.Length, stored, _layouts));
         var isCounted = IsCounted(table, key);
         if (after.Id != 0)
         {
-            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, after.Kind, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, after.Layout, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
         }
 
         if (isCounted)
         {
             var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
-            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after)), after.ExpireAtMs)
-                - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before)), before.ExpireAtMs);
+            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Size + (keepsItems ? default : OfItems(after)), after.ExpireAtMs)
+                - ByteCounts.Of(before.Size + (keepsItems ? default : OfItems(before)), before.ExpireAtMs);
         }
     }
 
@@ -122,11 +130,11 @@ internal sealed class FlushSizes
 
     private int SlotAfter(int slot) => SizeSlots.After(slot) < _writer.Before.Counts.End ? SizeSlots.After(slot) : DiskSizes.NoSlot;
 
-    private long OfItems(in HeadSize head) => head.Id == 0 ? 0 : FindItems(head.Id) ?? Walk(head.Id, head.Kind);
+    private RecordSize OfItems(in HeadSize head) => head.Id == 0 ? default : FindItems(head.Id) ?? Walk(head.Id, head.Layout);
 
-    private long? FindItems(ulong id) => id < _firstNewId && _writer.TryGetSealed(DiskSizes.NameItems(id), out var record) ? ItemTimes.ReadNumber(record) : null;
+    private RecordSize? FindItems(ulong id) => id < _firstNewId && _writer.TryGetSealed(DiskSizes.NameItems(id), out var record) ? DiskSizes.ReadItems(record) : null;
 
-    private long Walk(ulong id, ValueKind kind) => id < _firstNewId ? DiskSizes.WalkItems(_writer.Before, id, kind) : 0;
+    private RecordSize Walk(ulong id, ValueLayout? layout) => id < _firstNewId ? DiskSizes.WalkItems(_writer.Before, id, layout) : default;
 
     /// <summary>It comes before all changes, so it counts the state that the transaction began with.</summary>
     private void CountMore()
@@ -145,22 +153,22 @@ internal sealed class FlushSizes
 
                 // A rotten value counts nothing. The flush that replaces it counts anew.
                 var stored = keys.HeadUnlessRotten;
-                var head = HeadSize.Of(keys.Key.Length, stored);
+                var head = HeadSize.Of(keys.Key.Length, stored, _layouts);
                 var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(stored), OfItems(head));
                 if (items > DiskSizes.WalkedItemsMax)
                 {
                     DiskSizes.WriteItems(_writer, head.Id, itemBytes);
                 }
 
-                Sizes.Tables[Sizes.NextSlot] += ByteCounts.Of(head.Bytes + itemBytes, head.ExpireAtMs);
+                Sizes.Tables[Sizes.NextSlot] += ByteCounts.Of(head.Size + itemBytes, head.ExpireAtMs);
                 budget -= items;
             }
         }
     }
 
     /// <param name="Slot">Negative: its key is not counted.</param>
-    private record struct Owner(int Slot, long ExpireAtMs, ValueKind Kind, bool IsLarge)
+    private record struct Owner(int Slot, long ExpireAtMs, ValueLayout? Layout, bool IsLarge)
     {
-        public long Change { get; set; }
+        public RecordSize Change { get; set; }
     }
 }

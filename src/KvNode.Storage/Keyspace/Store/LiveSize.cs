@@ -1,6 +1,6 @@
 namespace KvNode.Storage;
 
-/// <summary>The bytes of the live data: those on disk, and the changes of the write buffers. Any thread.</summary>
+/// <summary>The bytes of the live data, as <c>maxmemory</c> counts them: those on disk, and the changes of the write buffers. Any thread.</summary>
 /// <remarks>
 /// <para>The flush counts the disk exactly. The writer counts a buffer only while <see cref="CountsWrites"/>, and each flush replaces that count.</para>
 /// <para>An expired key counts until the flush removes it, or until <see cref="Expire"/> passes its time.</para>
@@ -35,6 +35,7 @@ public sealed class LiveSize
     private long _bytes;
     private long _keyBytes;
     private long _expiringBytes;
+    private long _storedBytes;
 
     internal LiveSize(Store store) => _store = store;
 
@@ -46,6 +47,9 @@ public sealed class LiveSize
 
     /// <summary>The part of <see cref="KeyBytes"/> that expires.</summary>
     public long ExpiringBytes => Volatile.Read(ref _expiringBytes);
+
+    /// <summary>About what the records on disk take without compression. For short items that is many times their part of <see cref="Bytes"/>.</summary>
+    public long StoredBytes => Volatile.Read(ref _storedBytes);
 
     /// <summary>Most of the system database consists of records that go with their keys. They may be several times as large as these.</summary>
     public bool HasIndexes { get; set; }
@@ -271,6 +275,7 @@ public sealed class LiveSize
     {
         Volatile.Write(ref _keyBytes, _keys.All);
         Volatile.Write(ref _expiringBytes, _keys.Expiring);
+        Volatile.Write(ref _storedBytes, _keys.Stored + _others.Stored);
         Volatile.Write(ref _bytes, Math.Max(0, _keys.All + _others.All));
         _isExact = _isCounted && !_active.IsMissing && !_sealed.IsMissing;
     }
@@ -320,16 +325,16 @@ public sealed class LiveSize
     }
 
     /// <returns>0 for a damaged key, which stays in the size until the flush removes it.</returns>
-    private static long BytesOf(DiskReader disk, int table, ReadOnlySpan<byte> key)
+    private RecordSize BytesOf(DiskReader disk, int table, ReadOnlySpan<byte> key)
     {
         try
         {
-            var head = HeadSize.Of(key.Length, disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? stored : default);
-            return head.Bytes + (head.Id == 0 ? 0 : DiskSizes.OfItems(disk, head.Id, head.Kind));
+            var head = HeadSize.Of(key.Length, disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? stored : default, _store.Layouts);
+            return head.Size + (head.Id == 0 ? default : DiskSizes.OfItems(disk, head.Id, head.Layout));
         }
         catch (IOException e) when (StoreDamage.Explains(e))
         {
-            return 0;
+            return default;
         }
     }
 

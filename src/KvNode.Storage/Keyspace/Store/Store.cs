@@ -224,7 +224,7 @@ public sealed class Store : IDisposable
     public long LiveBytes => _published.ReadDiskStatistics().LiveBytes;
 
     /// <summary>About the length of the file that a compaction would make of the flushed records; rather more than less. It reads no record. Any thread.</summary>
-    public long CompactedBytes => CompactedSize.Estimate(_published.ReadDiskStatistics(), Size.IsCounted ? Size.Bytes : null);
+    public long CompactedBytes => CompactedSize.Estimate(_published.ReadDiskStatistics(), Size.IsCounted ? Size.StoredBytes : null);
 
     /// <summary>The path of the data file, if somebody has deleted, moved or replaced it. Any thread.</summary>
     public string? FindLostFile() => Files.FindLostFile();

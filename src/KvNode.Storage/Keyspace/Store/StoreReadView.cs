@@ -20,7 +20,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     /// <summary>About how many keys and items all databases have, and how many bytes they take without compression. It looks no key up.</summary>
     internal (long Records, long Bytes) Extent => (
         Layers.Disk.Records + Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0),
-        Math.Max(Layers.Disk.LiveBytes, Layers.Disk.IsOfFourthLevel ? _store.Size.Bytes : 0) + Layers.Top.Bytes + (Layers.Flushing?.Bytes ?? 0));
+        Math.Max(Layers.Disk.LiveBytes, Layers.Disk.IsOfFourthLevel ? _store.Size.StoredBytes : 0) + Layers.Top.Bytes + (Layers.Flushing?.Bytes ?? 0));
 
     /// <summary>The keys on disk and those in the buffers, deleted ones included. It looks nothing up.</summary>
     public long KeysAtMost => FlushedKeys + Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0);
@@ -41,19 +41,10 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     }
 
     /// <summary>The part of a key in <see cref="LiveSize.Bytes"/>. For a large collection it is an estimate by the first items. A damaged key has 0.</summary>
-    public long EstimateBytes(ReadOnlySpan<byte> key)
-    {
-        try
-        {
-            var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default);
-            var (items, bytes) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, head.Kind, DiskSizes.WalkedItemsMax);
-            return head.Bytes + (items == 0 ? 0 : (long)((double)bytes / items * ValueHead.ItemCount(stored)));
-        }
-        catch (IOException e) when (Survives(e))
-        {
-            return 0;
-        }
-    }
+    public long EstimateBytes(ReadOnlySpan<byte> key) => EstimateSize(key).Counted;
+
+    /// <summary>The same for <see cref="LiveSize.StoredBytes"/>.</summary>
+    public long EstimateStoredBytes(ReadOnlySpan<byte> key) => EstimateSize(key).Stored;
 
     /// <summary>Finds keys of all databases that have members which are due by this time.</summary>
     /// <param name="from">The <see cref="DueItems.Next"/> of an earlier call, or null.</param>
@@ -99,5 +90,20 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         Pinned = state.Pinned;
         EarliestExpiryMs = long.MaxValue;
         SetTables(state.Databases, database: 0);
+    }
+
+    private RecordSize EstimateSize(ReadOnlySpan<byte> key)
+    {
+        try
+        {
+            var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default, Layouts);
+            var (items, size) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, head.Layout, DiskSizes.WalkedItemsMax);
+            var scale = items == 0 ? 0 : (double)ValueHead.ItemCount(stored) / items;
+            return head.Size + new RecordSize((long)(size.Counted * scale), (long)(size.Stored * scale));
+        }
+        catch (IOException e) when (Survives(e))
+        {
+            return default;
+        }
     }
 }

@@ -40,7 +40,7 @@ internal sealed class BatchSizes(WriteView view)
         using var trust = Layers.Disk.TrustGaps();
         try
         {
-            return Layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, view.ClockMs) ? HeadSize.Of(key.Length, stored) : default;
+            return Layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, view.ClockMs) ? HeadSize.Of(key.Length, stored, view.Layouts) : default;
         }
         catch (IOException e) when (view.Survives(e))
         {
@@ -53,22 +53,22 @@ internal sealed class BatchSizes(WriteView view)
         var slot = SizeSlots.SlotOf(table);
         if (before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0) && UntilMs(before) == UntilMs(after))
         {
-            Add(slot, after, after.Bytes - before.Bytes + TakePending(after.Id));
+            Add(slot, after, after.Size.Counted - before.Size.Counted + TakePending(after.Id));
             return;
         }
 
-        Add(slot, before, -(before.Bytes + OfItems(before.Id, before.Kind)));
+        Add(slot, before, -(before.Size.Counted + OfItems(before.Id, before.Layout)));
         _ = TakePending(after.Id);
-        Add(slot, after, after.Bytes + OfItems(after.Id, after.Kind));
+        Add(slot, after, after.Size.Counted + OfItems(after.Id, after.Layout));
     }
 
     /// <summary>Before an item is stored or deleted.</summary>
-    /// <param name="valueBytes">Negative: it is deleted.</param>
-    public void ChangeItem(ValueKind kind, ReadOnlySpan<byte> name, int valueBytes, bool isNew)
+    public void ChangeItem(ValueKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isDeleted, bool isNew)
     {
-        var id = Layout.ReadId(name);
-        CollectionsMarshal.GetValueRefOrAddDefault(_pending, id, out _) += (valueBytes < 0 ? 0 : RecordSizes.OfItem(name.Length, valueBytes))
-            - (!isNew && Layers.TryGetItem(id, name, KeyHash.Of(Tables.Items, name), out var old) ? RecordSizes.OfItem(name.Length, kind, old) : 0);
+        var (id, layout) = (Layout.ReadId(name), view.Layouts.Find(kind));
+        var before = !isNew && Layers.TryGetItem(id, name, KeyHash.Of(Tables.Items, name), out var old) ? RecordSizes.OfItem(layout, name, old) : default;
+        var after = isDeleted ? default : RecordSizes.OfItem(layout, name, value);
+        CollectionsMarshal.GetValueRefOrAddDefault(_pending, id, out _) += after.Counted - before.Counted;
     }
 
     public int Mark() => _marked = _changes.Count;
@@ -120,7 +120,7 @@ internal sealed class BatchSizes(WriteView view)
     }
 
     /// <summary>The bytes of a collection's items as of the last write of its head.</summary>
-    private long OfItems(ulong id, ValueKind kind)
+    private long OfItems(ulong id, ValueLayout? layout)
     {
         if (id == 0)
         {
@@ -137,8 +137,8 @@ internal sealed class BatchSizes(WriteView view)
         try
         {
             return flushing is { Sizes: null }
-                ? Collection.MeasureItems(view, id, kind).Bytes - _pending.GetValueOrDefault(id)
-                : bytes + (flushing?.Sizes!.Items.GetValueOrDefault(id) ?? 0) + DiskSizes.OfItems(Layers.Disk, id, kind);
+                ? Collection.MeasureItems(view, id, layout).Size.Counted - _pending.GetValueOrDefault(id)
+                : bytes + (flushing?.Sizes!.Items.GetValueOrDefault(id) ?? 0) + DiskSizes.OfItems(Layers.Disk, id, layout).Counted;
         }
         catch (IOException e) when (view.Survives(e))
         {

@@ -114,8 +114,8 @@ public ref struct Collection
 
     private readonly WatchedCollection Watched => new(Database, _key, Tag);
 
-    /// <summary>The live bytes of an item in a record of its own.</summary>
-    public static long BytesOfItem(int memberBytes, int valueBytes) => RecordSizes.OfItem(PrefixBytes + memberBytes, valueBytes);
+    /// <summary>The stored bytes of an item in a record of its own.</summary>
+    public static long BytesOfItem(int memberBytes, int valueBytes) => RecordSizes.StoredOfItem(PrefixBytes + memberBytes, valueBytes);
 
     /// <summary>Writes the key of an item in the table of items: id 8, kind 1, member.</summary>
     internal static ReadOnlySpan<byte> NameItem(Span<byte> target, ulong id, byte kind, scoped ReadOnlySpan<byte> member)
@@ -202,16 +202,16 @@ public ref struct Collection
 
     /// <summary>Walks the items of a collection for their number and their size.</summary>
     /// <param name="most">So many at most.</param>
-    internal static (long Items, long Bytes) MeasureItems(KeyspaceView view, ulong id, ValueKind kind, long most = long.MaxValue)
+    internal static (long Items, RecordSize Size) MeasureItems(KeyspaceView view, ulong id, ValueLayout? layout, long most = long.MaxValue)
     {
-        var (count, bytes) = (0L, 0L);
+        var (count, size) = (0L, default(RecordSize));
         using var items = ScanId(view, id);
         for (; count < most && items.MoveNext(); count++)
         {
-            bytes += RecordSizes.OfItem(items.Key.Length, kind, items.StoredHead);
+            size += RecordSizes.OfItem(layout, items.Key, items.StoredHead);
         }
 
-        return (count, bytes);
+        return (count, size);
     }
 
     /// <summary>Counts for a copy of inline items what <see cref="CopyItems"/> counts.</summary>
@@ -398,7 +398,7 @@ public ref struct Collection
         {
             MoveToRecords(writer);
             var name = writer.NameItem(_id, kind, member);
-            writer.Sizes?.ChangeItem(Tag, name, valueBytes: -1, isNew: false);
+            writer.Sizes?.ChangeItem(Tag, name, value: default, isDeleted: true, isNew: false);
             writer.Removal.Delete(_id, kind, name);
         }
 

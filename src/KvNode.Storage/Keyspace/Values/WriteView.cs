@@ -651,7 +651,7 @@ public sealed class WriteView : KeyspaceView
     /// <inheritdoc cref="BufferItems.Put"/>
     internal void PutItem(ValueKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
     {
-        Sizes?.ChangeItem(kind, name, value.Length, isNew);
+        Sizes?.ChangeItem(kind, name, value, isDeleted: false, isNew);
         Layers.Top.Items.Put(++Layers.Sequence, name, value, isNew);
     }
 
@@ -667,7 +667,7 @@ public sealed class WriteView : KeyspaceView
     {
         var before = Sizes?.Find(table, key) ?? default;
         Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head, tail, room);
-        Sizes?.Replace(table, before, HeadSize.Of(key.Length, Layers.Top.Writer.LastValue));
+        Sizes?.Replace(table, before, HeadSize.Of(key.Length, Layers.Top.Writer.LastValue, Layouts));
     }
 
     /// <inheritdoc cref="RecordWriter.TryOverwrite"/>
@@ -679,7 +679,7 @@ public sealed class WriteView : KeyspaceView
             return false;
         }
 
-        Sizes?.Replace(table, before, HeadSize.Of(key.Length, head));
+        Sizes?.Replace(table, before, HeadSize.Of(key.Length, head, Layouts));
         return true;
     }
 
