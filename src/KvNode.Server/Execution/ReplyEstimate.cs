@@ -14,12 +14,12 @@ internal static class ReplyEstimate
     private const KeyAccess Pops = KeyAccess.Access | KeyAccess.Delete;
 
     /// <summary>Its reply may be the only copy of what it removes.</summary>
-    public static bool IsPop(CommandSpec spec) => (spec.KeyAccess & Pops) == Pops;
+    public static bool IsPop(CommandSpec spec) => (spec.KeyAccess & Pops) == Pops && !spec.Cost.HasShortReply;
 
     /// <summary>The stored bytes that a write may return, by its largest key.</summary>
     public static long Of(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
-        var returnsString = spec.Group.Values == GroupValues.Strings && spec.KeyAccess.HasFlag(KeyAccess.Access) && spec.Cost.Parts is null;
+        var returnsString = spec.Cost.ReturnsString?.Invoke(args) == true;
         var returnsItems = spec.Group.Values == GroupValues.Collections && IsPop(spec);
         var isScript = spec.RunsScript;
         if (!(returnsString || returnsItems || isScript) || spec.Cost.IsBlind?.Invoke(args) == true)

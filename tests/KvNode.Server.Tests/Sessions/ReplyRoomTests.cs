@@ -11,6 +11,7 @@ public sealed class ReplyRoomTests
     [Theory]
     [InlineData("SET k", "GETDEL k")]
     [InlineData("SET k", "GETSET k 1")]
+    [InlineData("SET k", "GETEX k PERSIST")]
     [InlineData("SET k", "SET k 1 GET")]
     [InlineData("SET k", "MULTI|GET k|DEL k|EXEC")]
     [InlineData("RPUSH k", "RPOP k")]
@@ -27,6 +28,19 @@ public sealed class ReplyRoomTests
         room.Release(1);
         Assert.Contains("vvv", client.Run(take), StringComparison.Ordinal);
         Assert.True(await room.TryReserveAsync(Bytes, CancellationToken.None));
+    }
+
+    [Theory]
+    [InlineData("SET k", "INCR k", "-ERR value is not an integer")]
+    [InlineData("SADD k", "SMOVE k other absent", ":0")]
+    public async Task AShortReplyNeedsNoRoom(string store, string write, string reply)
+    {
+        using var node = new LoneNode();
+        var room = new ReplyRoom(Bytes, TimeSpan.Zero);
+        using var client = node.Connect(node.Services with { ReplyRoom = room });
+        _ = client.Run($"{store} {new string('v', Bytes)}");
+        Assert.True(await room.TryReserveAsync(Bytes, CancellationToken.None));
+        Assert.StartsWith(reply, client.Run(write), StringComparison.Ordinal);
     }
 
     [Fact]

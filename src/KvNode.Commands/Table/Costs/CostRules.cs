@@ -23,6 +23,9 @@ internal readonly struct CostRules()
     /// <summary>Whether the reply of a write is the whole string of its key. Null for most.</summary>
     public Func<CommandArgs, bool>? ReturnsString { get; init; }
 
+    /// <summary>It reads and deletes as a pop does, but its reply has nothing of what it takes.</summary>
+    public bool HasShortReply { get; init; }
+
     /// <summary>Whether a write stores without looking at what its keys hold, so that it needs no page of the disk. Null for most.</summary>
     public Func<CommandArgs, bool>? IsBlind { get; init; }
 

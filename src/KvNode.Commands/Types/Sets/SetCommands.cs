@@ -36,7 +36,7 @@ internal static class SetCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             Budget = BudgetRule.Never,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
-            Cost = new() { Records = RecordFinders.Members(first: 3) },
+            Cost = new() { Records = RecordFinders.Members(first: 3), HasShortReply = true },
             Event = NotifyMove,
             Space = SpaceUse.Takes,
         },
