@@ -29,7 +29,7 @@ internal static class PassReads
             }
         }
 
-        if (command.CursorAt > 0 && pass.Services.Executor.Cursors.IsElsewhere(args[command.CursorAt], out _))
+        if (command.CursorAt > 0 && CursorFetch.IsNeeded(pass.Services, args[command.CursorAt]))
         {
             return pass.Defer(command, args);
         }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using KvNode.Commands;
 using KvNode.Commands.Table.Replies;
+using KvNode.Server.Sessions;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -176,6 +177,14 @@ public sealed class CommandCursorTests
         Assert.Equal(":123\r\n", runner.Run(Wire.Bytes("EVAL"), Wire.Bytes(Script), Wire.Bytes("0")));
         runner.Level = ClusterLevel.Third;
         Assert.Contains("not allowed from script", runner.Run("EVAL redis.call('RANDOMKEY') 0"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void ANodeAsksNobodyForACursorThatNoOtherMemberMayOwn()
+    {
+        using var node = new LoneNode();
+        Assert.True(node.Services.Executor.Cursors.IsUnknown("12345"u8, out _));
+        Assert.False(CursorFetch.IsNeeded(node.Services, "12345"u8));
     }
 
     [Fact]

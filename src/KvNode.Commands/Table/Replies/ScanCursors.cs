@@ -77,8 +77,8 @@ internal sealed class ScanCursors(ulong? first = null)
         return newest;
     }
 
-    /// <summary>Another node may know this cursor, and this one does not.</summary>
-    public bool IsElsewhere(ReadOnlySpan<byte> text, out ulong cursor) =>
+    /// <summary>The text is a cursor that this node does not know.</summary>
+    public bool IsUnknown(ReadOnlySpan<byte> text, out ulong cursor) =>
         Utf8Parser.TryParse(text, out cursor, out var consumed) && consumed == text.Length && !TryFind(cursor, out _);
 
     /// <summary>True if a node may have given out the cursor: several nodes may have the same bits.</summary>
