@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
 
@@ -27,6 +28,7 @@ public static class StoredOrder
 
     public static bool IsByNumber(ReadOnlySpan<byte> order) => order.SequenceEqual(ByNumber);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static int RankAt(ReadOnlySpan<byte> order, int place) =>
         order.Length <= 1 + NarrowMembersMax ? order[1 + place] : BinaryPrimitives.ReadUInt16BigEndian(order[(1 + (place * sizeof(ushort)))..]);
 

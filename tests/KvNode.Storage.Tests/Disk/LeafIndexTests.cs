@@ -73,6 +73,72 @@ public sealed class LeafIndexTests
         Assert.True(isUsed, "the index has only the tenth of the records that was read");
     }
 
+    [Theory]
+    [InlineData(1900, true)]
+    [InlineData(LongValueBytes, false)]
+    public void ItTakesEachRecordThatLiesInALeaf(int valueBytes, bool isTaken)
+    {
+        using var directory = new DiskTestDirectory();
+        using var disk = DiskKeyspace.Open(directory.Path, new DiskOptions());
+        Commit(disk, 0, [(Key(2), valueBytes), (Key(3), 1)]);
+        var reader = disk.RentReader();
+        bool IsFoundAfterRead(byte[] key) => Find(reader, 0, key) is not null && reader.Leaves!.TryGet(0, key, KeyHash.Of(0, key), out _);
+        Assert.True(SpinWait.SpinUntil(() => IsFoundAfterRead(Key(3)), TimeSpan.FromSeconds(30)));
+        Assert.Equal(isTaken, IsFoundAfterRead(Key(2)));
+        Assert.Equal(valueBytes, Find(reader, 0, Key(2))!.Length);
+        disk.ReturnReader(reader);
+    }
+
+    /// <summary>Such a seek knows no branch, and the walk must still find the next leaf in both directions.</summary>
+    [Fact]
+    public void AWalkFromTheHintOfAFirstItemFindsAllOthers()
+    {
+        const int Collections = 40;
+        using var directory = new DiskTestDirectory();
+        using var disk = DiskKeyspace.Open(directory.Path, new DiskOptions());
+        var names = Enumerable.Range(1, Collections).SelectMany(static id => Enumerable.Range(1, id).Select(item => Item(id, (byte)(2 * item)))).ToList();
+        Commit(disk, Tables.Items, names.Select(static name => (name, 100)));
+        var reader = disk.RentReader();
+        using (var cursor = reader.OpenCursor(Tables.Items))
+        {
+            bool HasHint(int id) => cursor.SeekAtOrAfter(Item(id)) && reader.Leaves!.FindHint(Tables.Items, KeyHash.Of(Tables.Items, Item(id))).Exists;
+            Assert.True(SpinWait.SpinUntil(() => Enumerable.Range(1, Collections).Count(HasHint) > Collections / 2, TimeSpan.FromSeconds(30)));
+            foreach (var start in Enumerable.Range(1, Collections).SelectMany(static id => new[] { Item(id), Item(id, 1), Item(id, 2), Item(id, 3) }))
+            {
+                var before = names.Count(name => name.AsSpan().SequenceCompareTo(start) < 0);
+                Assert.Equal(names.Skip(before), Walk(cursor, cursor.SeekAtOrAfter(start), cursor.MoveNext));
+                Assert.Equal(names.Take(before).Reverse(), Walk(cursor, cursor.SeekBefore(start), cursor.MovePrevious));
+            }
+        }
+
+        disk.ReturnReader(reader);
+    }
+
+    private static byte[] Item(int id, params byte[] member) => Collection.NameItem(new byte[16], (ulong)id, Collection.Member, member).ToArray();
+
+    private static List<byte[]> Walk(DiskCursor cursor, bool isOnKey, Func<bool> move)
+    {
+        var names = new List<byte[]>();
+        for (; isOnKey; isOnKey = move())
+        {
+            names.Add(cursor.Key.ToArray());
+        }
+
+        return names;
+    }
+
+    private static void Commit(DiskKeyspace disk, int table, IEnumerable<(byte[] Key, int ValueBytes)> records)
+    {
+        using var writer = disk.BeginWrite();
+        foreach (var (key, valueBytes) in records)
+        {
+            writer.PutStored(table, key, new byte[valueBytes]);
+        }
+
+        writer.SetState(new DiskState { AppliedIndex = 1, AppliedTerm = 1 });
+        writer.Commit();
+    }
+
     private static void ReadUntilStopped(DiskKeyspace disk, Random random, ConcurrentQueue<string> failures, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested && failures.IsEmpty)

@@ -78,15 +78,12 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         get => _place == Place.Record && (_depth | _prefix.Length) == 0;
     }
 
-    /// <summary>The key, if the cursor <see cref="IsPlain"/>.</summary>
-    public ReadOnlySpan<byte> PlainKey
+    /// <summary>The whole key.</summary>
+    public ReadOnlySpan<byte> Key
     {
         [MethodImpl(MethodImplOptions.AggressiveInlining)]
-        get => _keys.Key;
+        get => IsPlain ? _keys.Key : Name[_prefix.Length..];
     }
-
-    /// <summary>The whole key.</summary>
-    public ReadOnlySpan<byte> Key => Name[_prefix.Length..];
 
     /// <summary>Keys that share so many bytes are behind one link.</summary>
     public int LinkedBytes => Layout.LinkBytes - _prefix.Length;
@@ -196,17 +193,8 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 
     /// <summary>The key at the position has expired by this time.</summary>
     /// <inheritdoc cref="VerifyShort"/>
-    public bool IsDue(long clockMs)
-    {
-        if (!IsPlain || !_keys.TryGetInlineValue(out var record))
-        {
-            // A wrong bit in the head of a long record must not make the key expire.
-            return ValueHead.IsDue(StoredHead, clockMs) && ValueHead.IsDue(Stored, clockMs);
-        }
-
-        VerifyUnlessLong(record);
-        return ValueHead.IsDue(record, clockMs);
-    }
+    /// <remarks>A wrong bit in the head of a long record must not make the key expire.</remarks>
+    public bool IsDue(long clockMs) => ValueHead.IsDue(StoredHead, clockMs) && ValueHead.IsDue(Stored, clockMs);
 
     /// <inheritdoc cref="TreeCursor.VerifyEnd"/>
     public void VerifyEnd(int direction)
@@ -279,7 +267,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
             return SeekFirst();
         }
 
-        if (TrySeekRecord(_further.NameOf(Table, key)))
+        if (TrySeekRecord(_further.NameOf(Table, key), isDescending: false))
         {
             return LandForward(LandingBytes);
         }
@@ -302,7 +290,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
 
         var name = _further.NameOf(Table, key);
-        if (TrySeekRecord(name))
+        if (TrySeekRecord(name, isDescending: true))
         {
             // A seek that hits verifies nothing, and a wrong bit may have made this key of the one before it.
             if (_depth == 0 && _keys.Key.SequenceEqual(name))
@@ -340,18 +328,23 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 
     public bool MovePrevious() => _place == Place.Record ? StepBackward() : Lose();
 
-    /// <summary>Either move. Most go from one short key to the next in the same leaf.</summary>
-    /// <param name="direction">1 or -1.</param>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool Move(int direction)
+    /// <summary>Verifies the next records of the leaf, and goes to the last of them. The run is empty where a checksum is not all that has to be verified.</summary>
+    /// <inheritdoc cref="LeafRun(Page, int, int, int, ReadOnlySpan{byte}, long)" path="/param"/>
+    public LeafRun TakeRun(int direction, int most, ReadOnlySpan<byte> bound, long clockMs)
     {
-        if (IsPlain && _keys.TryMoveInLeaf(direction, Layout.ShortKeyBytesMax))
+        if (!IsPlain || _reader.UnsharedBytesMax < LeafRun.RecordBytesMax)
         {
-            _verified = Verified.Nothing;
-            return true;
+            return default;
         }
 
-        return direction > 0 ? MoveNext() : MovePrevious();
+        var run = new LeafRun(_keys.Leaf, _keys.Index, direction, most, bound, clockMs);
+        if (run.Left > 0)
+        {
+            _keys.MoveInLeaf(direction * run.Left);
+            _verified = Verified.All;
+        }
+
+        return run;
     }
 
     /// <summary>Gives the cursor back to its reader for reuse.</summary>
@@ -394,7 +387,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
 
         // The reader reports the damage.
-        if (!IsPlain || record.Length > _reader.UnsharedBytesMax || !RecordChecksum.Matches(PlainKey, record))
+        if (!IsPlain || record.Length > _reader.UnsharedBytesMax || !RecordChecksum.Matches(_keys.Key, record))
         {
             _reader.Verify(FurtherKeys.TreeOf(Table), Name, record);
         }
@@ -465,11 +458,40 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 
     /// <summary>Follows the key's links as far as they exist, and goes to the first record or link there that is not less.</summary>
     /// <returns>False: everything at that depth is less.</returns>
-    private bool TrySeekRecord(ReadOnlySpan<byte> key)
+    private bool TrySeekRecord(ReadOnlySpan<byte> key, bool isDescending)
     {
         _depth = 0;
         var target = Layout.FirstPhysical(key);
-        return _keys.SeekAtOrAfter(target) && (!Layout.IsLink(target) || !_keys.Key.SequenceEqual(target) || SeekInBuckets(key));
+        var isFound = Table == Tables.Items && target.Length >= Layout.ItemPrefixBytes && _reader.Leaves is { } leaves
+            ? SeekItem(leaves, target, isDescending)
+            : _keys.SeekAtOrAfter(target);
+        return isFound && (!Layout.IsLink(target) || !_keys.Key.SequenceEqual(target) || SeekInBuckets(key));
+    }
+
+    /// <summary>Most walks begin at the first item of a kind, or go back from the first record after that kind. The index has such a place under the
+    /// collection's id and the kind that begins there.</summary>
+    private bool SeekItem(LeafIndex leaves, ReadOnlySpan<byte> name, bool isDescending)
+    {
+        Span<byte> edge = stackalloc byte[Layout.ItemPrefixBytes];
+        name[..edge.Length].CopyTo(edge);
+        if (isDescending && name.Length > edge.Length)
+        {
+            edge[^1]++;
+        }
+
+        var hash = KeyHash.Of(Tables.Items, edge);
+        if (leaves.FindHint(Tables.Items, hash) is { Exists: true } first && _keys.TrySeekAt(first, name))
+        {
+            return true;
+        }
+
+        var isFound = _keys.SeekAtOrAfter(name);
+        if (isFound && _keys.Leaf.IsPlaceOf(_keys.Index, edge))
+        {
+            leaves.AddHint(Tables.Items, hash, _keys.Leaf[_keys.Index]);
+        }
+
+        return isFound;
     }
 
     private bool SeekInBuckets(ReadOnlySpan<byte> key)
@@ -692,7 +714,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     private bool TryGetEmptyKey(out ReadOnlySpan<byte> value)
     {
         value = default;
-        return Table < Tables.KeyTables && _reader.TryGet(Table, default, out value);
+        return Table < Tables.KeyTables && _reader.TryGetEmptyKey(Table, out value);
     }
 
     private bool TurnToEmptyKey()

@@ -30,6 +30,9 @@ internal sealed class DiskReader(
     private bool _open = true;
     private int _cursorsOut;
 
+    // A table that has no empty key in this picture, or -1. Each walk from the start of a table asks for that key.
+    private int _lacksEmptyKey = -1;
+
     // The number of the transaction that committed the snapshot.
     private nuint _state;
 
@@ -330,7 +333,7 @@ internal sealed class DiskReader(
 
         var keys = 0L;
         using var cursor = OpenCursor(table);
-        for (var more = cursor.SeekFirst(); more; more = cursor.Move(1))
+        for (var more = cursor.SeekFirst(); more; more = cursor.MoveNext())
         {
             keys++;
         }
@@ -339,6 +342,24 @@ internal sealed class DiskReader(
         {
             throw ReportDamage($"table {table} has {keys} keys, and should have {CountKeys(table).Keys}");
         }
+    }
+
+    /// <inheritdoc cref="TryGet"/>
+    internal bool TryGetEmptyKey(int table, out ReadOnlySpan<byte> value)
+    {
+        value = default;
+        if (table == _lacksEmptyKey)
+        {
+            return false;
+        }
+
+        var isFound = TryGet(table, default, out value);
+        if (!isFound && _trees.Gaps is not null)
+        {
+            _lacksEmptyKey = table;
+        }
+
+        return isFound;
     }
 
     /// <summary>Finds a record, and verifies neither it nor its neighbors. Of a long value, only the head is brought into memory.</summary>
@@ -398,6 +419,7 @@ internal sealed class DiskReader(
             DropSnapshot();
             _transaction.Renew();
             _counts = null;
+            _lacksEmptyKey = -1;
             (_state, Commits) = (_transaction.Number, commits);
         }
 

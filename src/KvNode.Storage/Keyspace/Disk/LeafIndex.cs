@@ -28,8 +28,8 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     /// <summary>The slots are worth their memory after one read for so many of them.</summary>
     private const int SlotsOfRead = 64;
 
-    /// <summary>Key and record. LMDB gives a record a page of its own when both are about twice as long.</summary>
-    private const int BytesMax = 1024;
+    /// <summary>Of a larger file the index holds so small a part that a record's neighbors are seldom asked for.</summary>
+    private const long NotedFileBytesMax = SlotsMax * 1024;
 
     /// <summary>A leaf of 4 KiB has hardly more.</summary>
     private const int LeafRecordsMax = 128;
@@ -43,8 +43,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
 
     private readonly uint _mask = (uint)Math.Clamp((long)BitOperations.RoundUpToPowerOf2((ulong)(fileBytes / FileBytesOfSlot)), 1024, SlotsMax) - 1;
 
-    // Of a larger file the index holds so small a part that a record's neighbors are seldom asked for.
-    private readonly bool _notesLeaves = fileBytes <= SlotsMax * BytesMax;
+    private readonly bool _notesLeaves = fileBytes <= NotedFileBytesMax;
     private ulong[]? _slots;
     private int _missed;
 
@@ -82,7 +81,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     /// tree then serves dozens of keys.</summary>
     public void Add(int table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> record)
     {
-        if (!Takes(key.Length, record.Length))
+        if (!IsWholeName(key) || map.MayHaveOwnPages(record))
         {
             return;
         }
@@ -102,10 +101,43 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
 
         if (_notesLeaves && _noted <= _mask / 2)
         {
-            AddLeaf(slots, table, new Page(node - ((node - map.Start) & (map.PageBytes - 1))));
+            AddLeaf(slots, table, map.PageOf(new Node(node)));
         }
 
         Put(slots, table, hash, node);
+    }
+
+    /// <summary>Finds a record of the table that <see cref="AddHint"/> may have noted under a hash. The caller checks that it is the right one.</summary>
+    public Node FindHint(int table, ulong hash)
+    {
+        if (Volatile.Read(ref _slots) is { } slots)
+        {
+            ref var first = ref FirstOf(slots, hash);
+            var tag = TagOf(table, hash);
+            for (var i = 0; i < Choices; i++)
+            {
+                var slot = Volatile.Read(ref Unsafe.Add(ref first, i));
+                if ((slot & ~AddressMask) == tag && map.IsCached((byte*)(slot & AddressMask)))
+                {
+                    return new Node((byte*)(slot & AddressMask));
+                }
+            }
+        }
+
+        return default;
+    }
+
+    /// <summary>Notes a record under another hash than that of its key.</summary>
+    public void AddHint(int table, ulong hash, Node node)
+    {
+        if (Volatile.Read(ref _slots) is { } slots)
+        {
+            Put(slots, table, hash, node.Start);
+        }
+        else
+        {
+            CountMissed();
+        }
     }
 
     /// <summary>Begins to fetch where the place of a record is noted.</summary>
@@ -139,7 +171,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     }
 
     // Behind an empty or a long key, LMDB has the record under another name.
-    private static bool Takes(int keyBytes, int recordBytes) => keyBytes is > 0 and <= Layout.ShortKeyBytesMax && (uint)(keyBytes + recordBytes) <= BytesMax;
+    private static bool IsWholeName(ReadOnlySpan<byte> key) => key.Length is > 0 and <= Layout.ShortKeyBytesMax;
 
     private void AddLeaf(ulong[] slots, int table, Page leaf)
     {
@@ -148,7 +180,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
         hashes = hashes[..Math.Min(leaf.Count, LeafRecordsMax)];
         for (var i = 0; i < hashes.Length; i++)
         {
-            hashes[i] = Takes(leaf[i].Key.Length, leaf[i].ValueBytes) ? KeyHash.Of(table, leaf[i].Key) : 0;
+            hashes[i] = IsWholeName(leaf[i].Key) && !leaf[i].HasOwnPages ? KeyHash.Of(table, leaf[i].Key) : 0;
             PrefetchSlots(hashes[i]);
         }
 

@@ -6,7 +6,11 @@ namespace KvNode.Storage;
 /// Walks one table through all layers: the smallest key of all layers next (the largest when descending), the newest
 /// layer's word on it, deleted and expired keys left out.
 /// </summary>
-/// <remarks>It shows the state at its sequence number, whatever is written meanwhile.</remarks>
+/// <remarks>
+/// <para>It shows the state at its sequence number, whatever is written meanwhile.</para>
+/// <para>Most steps go from one short, live record to the next in the same leaf of the disk, and no buffer has a key between them. The cursor takes
+/// such records as a <see cref="LeafRun"/>. Everything else, damage included, is left to <see cref="Merge"/>.</para>
+/// </remarks>
 internal sealed class MergedCursor(
     LayerStack layers, BufferCursor? top, BufferCursor? flushing, DiskCursor? disk, in KeyRange range, in DeadRun dead) : IDisposable
 {
@@ -19,12 +23,16 @@ internal sealed class MergedCursor(
     // A deleted name of more than twice this length is passed by a prefix of this length.
     private const int DeadPrefixBytes = 1024;
 
+    // Most walks end early, so a run verifies only so many records more than the walk has taken from runs before.
+    private const int FirstRunRecords = 5;
+    private const int RunRecordsMax = 64;
+
     // Each may be null: the layer has nothing to show.
     private readonly BufferCursor? _top = top;
     private readonly BufferCursor? _flushing = flushing;
     private readonly DiskCursor? _disk = disk;
     private readonly byte[] _start = range.Start.ToArray();
-    private readonly byte[] _end = range.End.ToArray();
+    private readonly byte[] _end = range.HasEnd ? range.End.ToArray() : [];
     private readonly bool _startExclusive = range.StartExclusive;
     private readonly bool _hasEnd = range.HasEnd;
     private readonly bool _descending = range.Descending;
@@ -40,8 +48,12 @@ internal sealed class MergedCursor(
     private Layer _current;
     private DeadRun _dead = dead;
 
-    // The layers that stand on the current key; none: that is not known.
+    // The layers that stand on the current key.
     private Layer _standing;
+
+    // The disk's cursor stands on the last record of the run.
+    private LeafRun _run;
+    private int _runRecords = FirstRunRecords;
 
     // Deleted and expired records that it has passed one by one.
     private long _stepsLost;
@@ -67,16 +79,8 @@ internal sealed class MergedCursor(
     /// <summary>A key of the disk is verified.</summary>
     public ReadOnlySpan<byte> Key
     {
-        get
-        {
-            if (_current != Layer.Disk)
-            {
-                return KeyOf(_current);
-            }
-
-            _disk!.VerifyName();
-            return _disk.IsPlain ? _disk.PlainKey : _disk.Key;
-        }
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _run.Current.Exists ? _run.Current.Key : _current == Layer.Top ? _top!.Key : ReadKey();
     }
 
     /// <summary>The record is neither deleted nor expired.</summary>
@@ -86,16 +90,18 @@ internal sealed class MergedCursor(
     public bool IsTombstone => _deletedBy is not null || (_current == Layer.Top ? _top!.IsTombstone : _current == Layer.Flushing && _flushing!.IsTombstone);
 
     /// <summary>The value as stored, verified, without the disk's checksum; not for a tombstone.</summary>
-    public ReadOnlySpan<byte> Stored => _current switch
+    public ReadOnlySpan<byte> Stored
     {
-        Layer.Top => _top!.Value,
-        Layer.Flushing => _flushing!.Value,
-        Layer.Disk => _disk!.Stored,
-        _ => throw new InvalidOperationException("the cursor stands on no key"),
-    };
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _run.Current.Exists ? _run.Current.InlineValue[..^RecordChecksum.Bytes] : ReadStored();
+    }
 
     /// <summary>The same to read the head only: a long value on disk is not verified for it.</summary>
-    public ReadOnlySpan<byte> StoredHead => _current == Layer.Disk ? _disk!.StoredHead : Stored;
+    public ReadOnlySpan<byte> StoredHead
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _run.Current.Exists || _current != Layer.Disk ? Stored : _disk!.StoredHead;
+    }
 
     public bool MoveNext()
     {
@@ -113,24 +119,26 @@ internal sealed class MergedCursor(
     /// <summary>Goes to the next key that any layer knows, live or not. It leaves out stretches that are known to have no live one.</summary>
     public bool Step()
     {
-        if (_dead.IsOpen)
+        if (TryStepInRun() || (TryBeginRun() && TryStepInRun()))
         {
-            JumpOverDead();
+            return true;
         }
 
         layers.Steps++;
-        var isFound = Advance();
-        if (_diskLive && (_current != Layer.Disk || _hasDoubts))
+        return Merge();
+    }
+
+    /// <summary>The same if that takes no call. The record is then live.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryStepInRun()
+    {
+        if (!_run.MoveNext())
         {
-            _disk!.VerifyAhead();
+            return false;
         }
 
-        if (_dead.IsOpen || Ranges is not null || !IsSurelyLive())
-        {
-            Classify(isFound);
-        }
-
-        return isFound;
+        layers.Steps++;
+        return true;
     }
 
     public void Dispose()
@@ -146,9 +154,80 @@ internal sealed class MergedCursor(
         }
 
         _stepsLost = 0;
+        _run = default;
         _dead.Close();
         _disk?.Dispose();
     }
+
+    /// <summary>A run may follow a live record that only the disk has. It ends before the end of the range, and before the next key of any buffer.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool TryBeginRun()
+    {
+        if (_standing != Layer.Disk || !IsLive || Ranges is not null || _hasDoubts)
+        {
+            return false;
+        }
+
+        ReadOnlySpan<byte> bound = _descending ? _start : _end;
+        if (_flushingLive && (bound.IsEmpty || Compare(_flushing!.Key, bound) < 0))
+        {
+            bound = _flushing!.Key;
+        }
+
+        if (_topLive && (bound.IsEmpty || Compare(_top!.Key, bound) < 0))
+        {
+            bound = _top!.Key;
+        }
+
+        _run = _disk!.TakeRun(_direction, _runRecords, bound, _dead.ClockMs);
+        _runRecords = Math.Min(_runRecords + _run.Left, RunRecordsMax);
+        return true;
+    }
+
+    /// <summary>Moves the layers past the current key, and stands on the nearest key of any of them.</summary>
+    private bool Merge()
+    {
+        _run = default;
+        if (_dead.IsOpen)
+        {
+            JumpOverDead();
+        }
+
+        if (_current != Layer.None)
+        {
+            StepLayers(_standing);
+        }
+        else if (!_begun)
+        {
+            SeekAll();
+            _begun = true;
+        }
+
+        var isFound = TryChooseNearest() || End();
+        if (_diskLive && (_current != Layer.Disk || _hasDoubts))
+        {
+            _disk!.VerifyAhead();
+        }
+
+        if (_dead.IsOpen || Ranges is not null || !IsSurelyLive())
+        {
+            Classify(isFound);
+        }
+
+        return isFound;
+    }
+
+    private ReadOnlySpan<byte> ReadKey()
+    {
+        if (_current == Layer.Disk)
+        {
+            _disk!.VerifyName();
+        }
+
+        return KeyOf(_current);
+    }
+
+    private ReadOnlySpan<byte> ReadStored() => _current == Layer.Disk ? _disk!.Stored : BufferOf(_current).Value;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool IsSurelyLive()
@@ -166,12 +245,7 @@ internal sealed class MergedCursor(
     {
         if (Ranges is not null && isFound && !IsTombstone)
         {
-            var written = _current switch
-            {
-                Layer.Top => _top!.Sequence,
-                Layer.Flushing => _flushing!.Sequence,
-                _ => 0UL,
-            };
+            var written = _current == Layer.Disk ? 0 : BufferOf(_current).Sequence;
             _deletedBy = Ranges.Tombstones.FindDeleting(Ranges.Table, KeyOf(_current), written, StoredHead);
         }
 
@@ -189,68 +263,75 @@ internal sealed class MergedCursor(
         }
     }
 
-    private bool Advance()
+    /// <summary>Of a long key on the disk, only so much is read as decides the order.</summary>
+    /// <returns>False: no layer has a further key in the range.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool TryChooseNearest()
     {
-        if (_current != Layer.None)
-        {
-            StepLayers(_standing == Layer.None ? LayersOn(KeyOf(_current)) : _standing);
-        }
-        else if (!_begun)
-        {
-            SeekAll();
-            _begun = true;
-        }
-
-        if (_diskLive && !_disk!.IsPlain)
-        {
-            return EndsAtLongKey ? End() : ChooseBesideLongKey();
-        }
-
-        // From the oldest layer to the newest.
-        var key = _diskLive ? _disk!.PlainKey : default;
-        _current = _diskLive ? Layer.Disk : Layer.None;
+        // From the newest layer to the oldest.
+        var key = _topLive ? _top!.Key : default;
+        _current = _topLive ? Layer.Top : Layer.None;
         _standing = _current;
-        if (_flushingLive)
+        if (_flushingLive && TryTakeLead(Layer.Flushing, _current == Layer.None ? -1 : Compare(_flushing!.Key, key)))
         {
-            key = Offer(_flushing!, Layer.Flushing, key);
+            key = _flushing!.Key;
         }
 
-        if (_topLive)
+        if (_diskLive && !_disk!.IsPlain && !TryKeepLongKey())
         {
-            key = Offer(_top!, Layer.Top, key);
+            return false;
         }
 
-        return (_current != Layer.None && !PastEnd(key)) || End();
+        if (_diskLive && TryTakeLead(Layer.Disk, _current == Layer.None ? -1 : Compare(_disk!.KeyBeside(key), key)))
+        {
+            _disk!.Complete();
+            key = _disk.Key;
+        }
+
+        return _current != Layer.None && !PastEnd(key);
     }
 
-    /// <summary>Lets a buffer compete with the nearest key of the layers below it.</summary>
-    /// <returns>The nearer key.</returns>
+    /// <summary>Lets a layer compete with the newer ones. Of equal keys the newer one decides, unless all its writes were undone.</summary>
+    /// <param name="order">Of its key against theirs, in the walk's direction.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private ReadOnlySpan<byte> Offer(BufferCursor buffer, Layer layer, ReadOnlySpan<byte> nearest)
+    private bool TryTakeLead(Layer layer, int order)
     {
-        var key = buffer.Key;
-        var order = _current == Layer.None ? -1 : NameOrder.Compare(key, nearest) * _direction;
         if (order > 0)
         {
-            return nearest;
+            return false;
         }
 
         _standing = order < 0 ? layer : _standing | layer;
-        _current = order == 0 && buffer.IsUndone ? _current : layer;
-        return key;
-    }
-
-    /// <summary>The disk's key is not in one piece, and only so much of it is read as decides the order.</summary>
-    private bool ChooseBesideLongKey()
-    {
-        _standing = _topLive || _flushingLive ? Layer.None : Layer.Disk;
-        _current = Nearest();
-        if (_current != Layer.None && !PastEnd(KeyOf(_current)))
+        if (order == 0 && !BufferOf(_current).IsUndone)
         {
-            return true;
+            return false;
         }
 
-        return End();
+        _current = layer;
+        return true;
+    }
+
+    /// <summary>The disk's key is not in one piece. The walk drops it unread if it is deleted or out of the range.</summary>
+    /// <returns>False: the walk <see cref="EndsAtLongKey"/>.</returns>
+    private bool TryKeepLongKey()
+    {
+        if (EndsAtLongKey)
+        {
+            return false;
+        }
+
+        if (_disk!.IsPartial)
+        {
+            PassDeadPrefix();
+        }
+
+        if (_diskLive && _disk.IsPartial && IsDiskPastEnd())
+        {
+            _disk.VerifyEnd(_direction);
+            _diskLive = false;
+        }
+
+        return true;
     }
 
     private void JumpOverDead()
@@ -297,15 +378,16 @@ internal sealed class MergedCursor(
         }
 
         _topLive = _flushingLive = _diskLive = false;
-        _current = Layer.None;
+        _current = _standing = Layer.None;
         return false;
     }
 
-    private ReadOnlySpan<byte> KeyOf(Layer layer) => layer switch
+    private ReadOnlySpan<byte> KeyOf(Layer layer) => layer == Layer.Disk ? _disk!.Key : BufferOf(layer).Key;
+
+    private BufferCursor BufferOf(Layer layer) => layer switch
     {
-        Layer.Top => _top!.Key,
-        Layer.Flushing => _flushing!.Key,
-        Layer.Disk => _disk!.Key,
+        Layer.Top => _top!,
+        Layer.Flushing => _flushing!,
         _ => throw new InvalidOperationException("the cursor stands on no key"),
     };
 
@@ -328,43 +410,18 @@ internal sealed class MergedCursor(
         _diskLive = _disk is not null && _disk.SeekAtOrAfter(_start);
         if (_startExclusive)
         {
-            StepLayers(LayersOn(_start));
+            var onStart = _topLive && _top!.Key.SequenceEqual(_start) ? Layer.Top : Layer.None;
+            onStart |= _flushingLive && _flushing!.Key.SequenceEqual(_start) ? Layer.Flushing : Layer.None;
+            onStart |= _diskLive && _disk!.KeyBeside(_start).SequenceEqual(_start) ? Layer.Disk : Layer.None;
+            StepLayers(onStart);
         }
-    }
-
-    // The layer whose key comes next; of equal keys the newest layer's.
-    private Layer Nearest()
-    {
-        var nearest = _topLive ? Layer.Top : Layer.None;
-        if (_flushingLive && (nearest == Layer.None || ComesBefore(_flushing!.Key, nearest)))
-        {
-            nearest = Layer.Flushing;
-        }
-
-        if (_diskLive && _disk!.IsPartial)
-        {
-            PassDeadPrefix(nearest);
-            if (_diskLive && _disk.IsPartial && IsDiskPastEnd())
-            {
-                _disk.VerifyEnd(_direction);
-                _diskLive = false;
-            }
-        }
-
-        if (_diskLive && (nearest == Layer.None || ComesBefore(_disk!.KeyBeside(KeyOf(nearest)), nearest)))
-        {
-            _disk!.Complete();
-            nearest = Layer.Disk;
-        }
-
-        return nearest;
     }
 
     /// <summary>Nobody pays for a deleted name, so only one walk reads a long one from the disk. The others pass all that begins like it.</summary>
-    private void PassDeadPrefix(Layer nearest)
+    private void PassDeadPrefix()
     {
-        var buffer = nearest == Layer.Top ? _top : _flushing;
-        if (!_seeksDeadPrefixes || nearest == Layer.None || buffer!.Key.Length <= 2 * DeadPrefixBytes || !buffer.IsTombstone)
+        var buffer = _current == Layer.Top ? _top : _flushing;
+        if (!_seeksDeadPrefixes || _current == Layer.None || buffer!.Key.Length <= 2 * DeadPrefixBytes || !buffer.IsTombstone)
         {
             return;
         }
@@ -397,12 +454,9 @@ internal sealed class MergedCursor(
         }
     }
 
-    private bool ComesBefore(ReadOnlySpan<byte> key, Layer above)
-    {
-        var buffer = above == Layer.Top ? _top! : _flushing!;
-        var order = key.SequenceCompareTo(buffer.Key);
-        return order == 0 ? buffer.IsUndone : order > 0 == _descending;
-    }
+    /// <summary>Negative if the walk meets the left key first.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private int Compare(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right) => NameOrder.Compare(left, right) * _direction;
 
     private bool IsDiskPastEnd() => PastEnd(_disk!.KeyBeside(_descending ? _start : _end));
 
@@ -414,29 +468,8 @@ internal sealed class MergedCursor(
             return _hasEnd && NameOrder.Compare(key, _end) >= 0;
         }
 
-        var order = key.SequenceCompareTo(_start);
+        var order = NameOrder.Compare(key, _start);
         return order < 0 || (order == 0 && _startExclusive);
-    }
-
-    private Layer LayersOn(ReadOnlySpan<byte> key)
-    {
-        var standing = _current;
-        if (_current != Layer.Top && _topLive && _top!.Key.SequenceEqual(key))
-        {
-            standing |= Layer.Top;
-        }
-
-        if (_current != Layer.Flushing && _flushingLive && _flushing!.Key.SequenceEqual(key))
-        {
-            standing |= Layer.Flushing;
-        }
-
-        if (_current != Layer.Disk && _diskLive && _disk!.KeyBeside(key).SequenceEqual(key))
-        {
-            standing |= Layer.Disk;
-        }
-
-        return standing;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -460,7 +493,7 @@ internal sealed class MergedCursor(
                 _disk!.VerifyReplacedName();
             }
 
-            _diskLive = _disk!.Move(_direction);
+            _diskLive = _descending ? _disk!.MovePrevious() : _disk!.MoveNext();
         }
     }
 

@@ -16,8 +16,9 @@ public sealed class ItemCursor : IDisposable
     private WorkMeter? _meter;
     private long _stepsLost;
 
-    // Null unless the collection has due members.
-    private DueMembers? _due;
+    // Null unless the collection has due members: their times, and the time by which they are due.
+    private MemberProbe? _times;
+    private long _clockMs;
 
     // Null unless it walks the record of a document.
     private LayerStack? _documentLayers;
@@ -41,10 +42,18 @@ public sealed class ItemCursor : IDisposable
     internal static ItemCursor Empty { get; } = new(null, 0, null);
 
     /// <summary>The field or member. Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Name => _records is null ? NameInMemory : _records.Key[_prefixBytes..];
+    public ReadOnlySpan<byte> Name
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _records is null ? NameInMemory : _records.Key[_prefixBytes..];
+    }
 
     /// <summary>Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Value => _records is null ? ValueInMemory : ValueInRecord;
+    public ReadOnlySpan<byte> Value
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _records is null ? ValueInMemory : _documentLayers is null ? _records.Stored : DocumentText;
+    }
 
     /// <summary>The length of <see cref="Value"/>. It decodes no document.</summary>
     public int ValueLength => _documentLayers is null ? Value.Length : Document.Length;
@@ -54,7 +63,9 @@ public sealed class ItemCursor : IDisposable
 
     private StringValue Document => StringValue.OfItem(_documentLayers!, ValueLayout.DocumentTag, _records!.Stored);
 
-    private ReadOnlySpan<byte> ValueInRecord => _documentLayers is null || Document.IsWhole ? _records!.Stored : _decoded ??= Document.ToArray();
+    private ReadOnlySpan<byte> DocumentText => Document.IsWhole ? _records!.Stored : _decoded ??= Document.ToArray();
+
+    private bool IsDue => _times is not null && _times.TryGet(Name, out var time) && ItemTimes.ReadNumber(time) <= _clockMs;
 
     private ReadOnlySpan<byte> NameInMemory => _inline is null ? _listed!.NameAt(_place) : _inline.Name;
 
@@ -91,48 +102,27 @@ public sealed class ItemCursor : IDisposable
     /// <param name="times">Over their times by name, in the same range.</param>
     internal ItemCursor Without(ItemCursor times, long clockMs, bool isDescending)
     {
-        _due = new DueMembers(times, clockMs, isDescending);
+        _times = new MemberProbe(times, isDescending);
+        _clockMs = clockMs;
         return this;
     }
 
     /// <summary>Goes to the next item; false at the end. The first call goes to the first.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool MoveNext()
     {
-        if (_inline is not null)
+        if (_records is null)
         {
-            while (_inline.MoveNext())
-            {
-                Charge();
-                if (_due is null || !_due.Contains(Name))
-                {
-                    return true;
-                }
-            }
-
-            return false;
+            return MoveNextInMemory();
         }
 
-        while (_records is not null && _records.Step())
+        if (_times is not null || !_records.TryStepInRun())
         {
-            if (_records.IsLive)
-            {
-                Charge();
-                if (_due is null || !_due.Contains(Name))
-                {
-                    return true;
-                }
-            }
-
-            if (_layers is not null && ++_stepsLost > _layers.DeletedItemsMax)
-            {
-                throw new LongWalkException();
-            }
-
-            // The meter does not see deleted items.
-            ReadQuota.Current?.Spend(WorkMeter.VisitPrice);
+            return MoveToLiveRecord();
         }
 
-        return _listed is not null && ++_place < _listed.Count;
+        Charge();
+        return true;
     }
 
     /// <summary>Goes to the next item, deleted ones included, as <see cref="KeyCursor.Step"/> does.</summary>
@@ -176,7 +166,7 @@ public sealed class ItemCursor : IDisposable
     }
 
     /// <summary>The item exists.</summary>
-    public bool IsLive => _records is null || (_records.IsLive && (_due is null || !_due.Contains(Name)));
+    public bool IsLive => _records is null || (_records.IsLive && !IsDue);
 
     public void Dispose()
     {
@@ -184,7 +174,7 @@ public sealed class ItemCursor : IDisposable
         _place = -1;
         _listed?.Dispose();
         _records?.Dispose();
-        _due?.Times.Dispose();
+        _times?.Dispose();
         if (_inline is not null)
         {
             _view!.SpareCursor = this;
@@ -194,8 +184,53 @@ public sealed class ItemCursor : IDisposable
     private static ItemCursor TakeSpare(KeyspaceView view)
     {
         var cursor = view.SpareCursor ?? new ItemCursor(view);
-        (view.SpareCursor, cursor._meter, cursor._due) = (null, view.Meter, null);
+        (view.SpareCursor, cursor._meter, cursor._times) = (null, view.Meter, null);
         return cursor;
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private bool MoveNextInMemory()
+    {
+        if (_inline is null)
+        {
+            return _listed is not null && ++_place < _listed.Count;
+        }
+
+        while (_inline.MoveNext())
+        {
+            Charge();
+            if (!IsDue)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool MoveToLiveRecord()
+    {
+        while (_records!.Step())
+        {
+            if (_records.IsLive)
+            {
+                Charge();
+                if (!IsDue)
+                {
+                    return true;
+                }
+            }
+
+            if (_layers is not null && ++_stepsLost > _layers.DeletedItemsMax)
+            {
+                throw new LongWalkException();
+            }
+
+            // The meter does not see deleted items.
+            ReadQuota.Current?.Spend(WorkMeter.VisitPrice);
+        }
+
+        return false;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -203,29 +238,9 @@ public sealed class ItemCursor : IDisposable
     {
         if (_meter is { IsOn: true })
         {
-            _meter.Visit(CountBytes());
+            ChargeVisit();
         }
     }
 
-    private long CountBytes() => (long)Name.Length + (_inline is null && _documentLayers is null ? _records!.StoredHead.Length : ValueLength);
-
-    /// <summary>Walks the times of members beside the members, which costs less than a lookup for each.</summary>
-    private sealed class DueMembers(ItemCursor times, long clockMs, bool isDescending)
-    {
-        private bool _hasBegun;
-        private bool _hasMore = true;
-
-        public ItemCursor Times => times;
-
-        /// <param name="member">Not before the one of the last call.</param>
-        public bool Contains(ReadOnlySpan<byte> member)
-        {
-            while (_hasMore && (!_hasBegun || (isDescending ? member.SequenceCompareTo(times.Name) : times.Name.SequenceCompareTo(member)) < 0))
-            {
-                (_hasBegun, _hasMore) = (true, times.MoveNext());
-            }
-
-            return _hasMore && times.Name.SequenceEqual(member) && ItemTimes.ReadNumber(times.Value) <= clockMs;
-        }
-    }
+    private void ChargeVisit() => _meter!.Visit((long)Name.Length + (_inline is null && _documentLayers is null ? _records!.StoredHead.Length : ValueLength));
 }

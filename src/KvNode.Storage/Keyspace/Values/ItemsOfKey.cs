@@ -40,6 +40,8 @@ public readonly struct ItemsOfKey
     /// <summary>See <see cref="Collection.Order"/>.</summary>
     public bool HasOrder { get; }
 
+    internal KeyspaceView View => _view;
+
     /// <summary>Walks all items. If the layout has several kinds, the kind of an item stands before its name.</summary>
     public ItemCursor Scan() =>
         _inline.IsPresent ? ItemCursor.OverAll(_view, _inline) : _id == 0 ? ItemCursor.Empty : Collection.ScanAll(_view, _id, _view.Layouts[Kind]);

@@ -19,9 +19,10 @@ public sealed class ListedMembers : IDisposable
 
     // By rank. It stays empty until a member gets a time.
     private readonly List<long> _times = [];
-    private readonly List<byte> _bytes = [];
     private readonly List<Int128> _sortKeys = [];
     private readonly byte[] _order = new byte[StoredOrder.BytesMax];
+    private byte[] _bytes = [];
+    private int _usedBytes;
     private int _orderBytes;
     private int _removedBytes;
     private ItemCursor? _cursor;
@@ -36,7 +37,7 @@ public sealed class ListedMembers : IDisposable
     public bool IsByNumber { get; set; }
 
     /// <summary>About the memory that the list holds.</summary>
-    internal int HeldBytes => _order.Length + _bytes.Capacity + (_members.Capacity * Unsafe.SizeOf<Member>()) + (_places.Capacity * sizeof(ushort))
+    internal int HeldBytes => _order.Length + _bytes.Length + (_members.Capacity * Unsafe.SizeOf<Member>()) + (_places.Capacity * sizeof(ushort))
         + (_times.Capacity * sizeof(long)) + (_sortKeys.Capacity * Unsafe.SizeOf<Int128>());
 
     /// <summary>The last result of <see cref="ToOrder"/>.</summary>
@@ -50,27 +51,44 @@ public sealed class ListedMembers : IDisposable
         return list;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> NameAt(int place) => NameOf(_places[place]);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> ValueAt(int place)
     {
         var member = _members[_places[place]];
-        return CollectionsMarshal.AsSpan(_bytes).Slice(member.At + member.NameBytes, member.ValueBytes);
+        return _bytes.AsSpan(member.At + member.NameBytes, member.ValueBytes);
     }
 
     /// <returns>0: the member has no time.</returns>
     public long TimeAt(int place) => _times.Count == 0 ? 0 : _times[_places[place]];
 
     /// <summary>Gives the last place to a member whose name is greater than all others.</summary>
-    public void Append(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) => Insert(_members.Count, name, value);
+    public void Append(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    {
+        _places.Add((ushort)_members.Count);
+        _members.Add(Copy(name, value));
+        if (_times.Count > 0)
+        {
+            _times.Add(0);
+        }
+    }
 
     /// <summary>Gives the last place to a member, unless it has one.</summary>
     public void Add(ReadOnlySpan<byte> name)
     {
-        if (!TryFind(name, out var rank))
+        if (TryFind(name, out var rank))
         {
-            ShiftRanks(rank, 1);
-            Insert(rank, name, value: default);
+            return;
+        }
+
+        ShiftRanks(rank, 1);
+        _places.Add((ushort)rank);
+        _members.Insert(rank, Copy(name, value: default));
+        if (_times.Count > 0)
+        {
+            _times.Insert(rank, 0);
         }
     }
 
@@ -88,6 +106,35 @@ public sealed class ListedMembers : IDisposable
             _ = _places.Remove((ushort)rank);
             ShiftRanks(rank, -1);
         }
+    }
+
+    /// <summary>Keeps the members that another collection has too, or those that it lacks. The members have no times.</summary>
+    public void Filter(MemberProbe other, bool keepsCommon)
+    {
+        const ushort Removed = ushort.MaxValue;
+        Span<ushort> newRanks = stackalloc ushort[_members.Count];
+        var kept = 0;
+        for (var rank = 0; rank < newRanks.Length; rank++)
+        {
+            if (other.TryGet(NameOf(rank), out _) == keepsCommon)
+            {
+                newRanks[rank] = (ushort)kept;
+                _members[kept++] = _members[rank];
+            }
+            else
+            {
+                newRanks[rank] = Removed;
+                _removedBytes += _members[rank].NameBytes + _members[rank].ValueBytes;
+            }
+        }
+
+        CollectionsMarshal.SetCount(_members, kept);
+        foreach (ref var rank in CollectionsMarshal.AsSpan(_places))
+        {
+            rank = newRanks[rank];
+        }
+
+        _ = _places.RemoveAll(static rank => rank == Removed);
     }
 
     /// <summary>Gives the first or the last place to a member, if it has one.</summary>
@@ -111,9 +158,10 @@ public sealed class ListedMembers : IDisposable
             return;
         }
 
-        for (var place = 0; place < Count; place++)
+        var places = CollectionsMarshal.AsSpan(_places);
+        for (var place = 0; place < places.Length; place++)
         {
-            _places[place] = (ushort)StoredOrder.RankAt(order, place);
+            places[place] = (ushort)StoredOrder.RankAt(order, place);
         }
     }
 
@@ -157,7 +205,7 @@ public sealed class ListedMembers : IDisposable
         _members.Clear();
         _places.Clear();
         _times.Clear();
-        _bytes.Clear();
+        _usedBytes = 0;
         _removedBytes = 0;
         IsByNumber = false;
         s_spare = this;
@@ -166,38 +214,47 @@ public sealed class ListedMembers : IDisposable
     /// <summary>Frees the bytes of removed members once they are a third of all. A list that lives long would otherwise grow without end.</summary>
     internal void Compact()
     {
-        if (3 * _removedBytes <= _bytes.Count)
+        if (3 * _removedBytes <= _usedBytes)
         {
             return;
         }
 
-        var before = ArrayPool<byte>.Shared.Rent(_bytes.Count);
-        _bytes.CopyTo(before);
-        _bytes.Clear();
+        var before = ArrayPool<byte>.Shared.Rent(_usedBytes);
+        _bytes.AsSpan(0, _usedBytes).CopyTo(before);
+        _usedBytes = 0;
         foreach (ref var member in CollectionsMarshal.AsSpan(_members))
         {
-            var bytes = before.AsSpan(member.At, member.NameBytes + member.ValueBytes);
-            member = member with { At = _bytes.Count };
-            _bytes.AddRange(bytes);
+            member = Copy(before.AsSpan(member.At, member.NameBytes), before.AsSpan(member.At + member.NameBytes, member.ValueBytes));
         }
 
         ArrayPool<byte>.Shared.Return(before);
         _removedBytes = 0;
     }
 
-    private ReadOnlySpan<byte> NameOf(int rank) => CollectionsMarshal.AsSpan(_bytes).Slice(_members[rank].At, _members[rank].NameBytes);
-
-    private void Insert(int rank, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private ReadOnlySpan<byte> NameOf(int rank)
     {
-        _members.Insert(rank, new Member(_bytes.Count, name.Length, value.Length));
-        if (_times.Count > 0)
+        var member = _members[rank];
+        return _bytes.AsSpan(member.At, member.NameBytes);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private Member Copy(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    {
+        var at = _usedBytes;
+        _usedBytes = checked(at + name.Length + value.Length);
+        if (_usedBytes > _bytes.Length)
         {
-            _times.Insert(rank, 0);
+            Array.Resize(ref _bytes, (int)Math.Clamp(2L * _bytes.Length, _usedBytes, Array.MaxLength));
         }
 
-        _places.Add((ushort)rank);
-        _bytes.AddRange(name);
-        _bytes.AddRange(value);
+        name.CopyTo(_bytes.AsSpan(at));
+        if (!value.IsEmpty)
+        {
+            value.CopyTo(_bytes.AsSpan(at + name.Length));
+        }
+
+        return new Member(at, name.Length, value.Length);
     }
 
     private void ShiftRanks(int first, int change)
@@ -224,7 +281,7 @@ public sealed class ListedMembers : IDisposable
         for (var end = _members.Count; rank < end;)
         {
             var middle = (rank + end) / 2;
-            if (NameOf(middle).SequenceCompareTo(name) < 0)
+            if (NameOrder.Compare(NameOf(middle), name) < 0)
             {
                 rank = middle + 1;
             }

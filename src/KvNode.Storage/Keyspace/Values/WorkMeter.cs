@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 
 namespace KvNode.Storage;
 
@@ -252,6 +253,7 @@ public sealed class WorkMeter
     /// <summary>The count of a collection is paid for, or leaves most of the budget.</summary>
     internal bool AffordsRanks(ulong id, long items) => IsOn && (_ranked.Contains(id) || Work + (items * VisitPrice) <= _workMax / 8);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void Charge(long units)
     {
         var before = Work;

@@ -100,6 +100,9 @@ internal sealed unsafe class MappedFile : IDisposable
         return true;
     }
 
+    /// <summary>The page in which a node lies.</summary>
+    public Page PageOf(Node node) => new(node.Start - ((node.Start - Start) & (PageBytes - 1)));
+
     public long OffsetOf(ReadOnlySpan<byte> bytes) => (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(bytes)) - Start;
 
     /// <summary>The kernel is asked again about all pages: it may have evicted some.</summary>

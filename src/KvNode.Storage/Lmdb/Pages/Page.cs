@@ -37,6 +37,13 @@ internal readonly unsafe struct Page(byte* start)
     /// <summary>Of a leaf: the first node whose key is not less; <see cref="Count"/> if there is none.</summary>
     public int FindRecord(ReadOnlySpan<byte> key, out bool isEqual) => Find(key, 0, out isEqual);
 
+    /// <returns>-1: the node is not one of this page.</returns>
+    public int IndexOf(Node node) => new ReadOnlySpan<ushort>(Start + PageFile.HeaderBytes, Count).IndexOf((ushort)(node.Start - Start - PageFile.OffsetsBase));
+
+    /// <summary>Of a leaf: a search for the key ends at this index, and the leaf alone shows that.</summary>
+    public bool IsPlaceOf(int index, ReadOnlySpan<byte> key) =>
+        index > 0 && NameOrder.Compare(this[index].Key, key) >= 0 && NameOrder.Compare(this[index - 1].Key, key) < 0;
+
     /// <summary>Begins to fetch the two records around the gap before an index, and the keys beside them.</summary>
     public void PrefetchAround(int index)
     {
@@ -133,6 +140,8 @@ internal readonly unsafe struct Page(byte* start)
 internal readonly unsafe struct Node(byte* start)
 {
     public byte* Start { get; } = start;
+
+    public bool Exists => Start != null;
 
     public ReadOnlySpan<byte> Key => new(Start + PageFile.NodeBytes, KeyBytes);
 

@@ -21,6 +21,9 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
     private int _index;
     private int _direction = 1;
 
+    // The cursor came to its leaf by a hint, and has not looked at the branches above it yet.
+    private bool _lacksPath;
+
     // Since the last seek: the leaves that the walk has left, and the cold values that it has met.
     private int _leavesPassed;
     private int _valuesMissed;
@@ -31,6 +34,11 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
 
     // The nodes of this leaf whose values are on their way.
     private (int First, int Count) _valuesAsked;
+
+    public Page Leaf => _leaf;
+
+    /// <summary>Of the present record in its <see cref="Leaf"/>.</summary>
+    public int Index => _index;
 
     public ReadOnlySpan<byte> Key => _node.Key;
 
@@ -44,14 +52,6 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
     public bool ReadsWholeValues { get; set; }
 
     private GapVerifier? Gaps => verifiesGaps ? reader.Gaps : null;
-
-    /// <returns>False: the value is not in the leaf.</returns>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool TryGetInlineValue(out ReadOnlySpan<byte> value)
-    {
-        value = _node.HasOwnPages ? default : _node.InlineValue;
-        return !_node.HasOwnPages;
-    }
 
     public bool SeekFirst() => SeekEnd(1);
 
@@ -70,14 +70,25 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
             _path.Push(page, page.FindChild(key));
         }
 
-        Enter(page, 1);
-        _index = page.FindRecord(key, out var isFound) - 1;
-        if (!isFound && Gaps?.TryVerifyMiss(tree, key, _path.Route, page, _index + 1, GapUse.Walk) == false)
+        var index = page.FindRecord(key, out var isFound);
+        return Land(page, index, key, isFound);
+    }
+
+    /// <summary>The same without the way down the tree, if a record is the first whose key is equal or greater, and its leaf shows that.</summary>
+    /// <param name="hint">Any record of this tree in the reader's state.</param>
+    /// <returns>False: the caller must seek.</returns>
+    public bool TrySeekAt(Node hint, scoped ReadOnlySpan<byte> key)
+    {
+        var leaf = reader.File.PageOf(hint);
+        var index = leaf.IndexOf(hint);
+        if (reader.Borrowed is not null || !leaf.IsPlaceOf(index, key))
         {
-            reader.ThrowCold();
+            return false;
         }
 
-        return MoveNext();
+        Reset(1);
+        _lacksPath = true;
+        return Land(leaf, index, key, isFound: hint.Key.SequenceEqual(key));
     }
 
     /// <summary>A walk in this direction ends because of the present key, which damage may have put out of its range.</summary>
@@ -90,7 +101,15 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
     }
 
     /// <inheritdoc cref="GapVerifier.VerifyLeaf"/>
-    public void VerifyLeaf() => Gaps?.VerifyLeaf(_path, _leaf);
+    public void VerifyLeaf()
+    {
+        if (_lacksPath)
+        {
+            FindPath();
+        }
+
+        Gaps?.VerifyLeaf(_path, _leaf);
+    }
 
     /// <summary>Goes down at random, to a record from one key to before another.</summary>
     /// <param name="end">Empty: any record of the tree.</param>
@@ -128,19 +147,11 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
 
     public bool MovePrevious() => Move(-1);
 
-    /// <summary>Moves only if the next record is in this leaf, and has no longer key.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool TryMoveInLeaf(int direction, int keyBytesMax)
+    /// <summary>Goes on by so many records, which the leaf has. A negative number goes back.</summary>
+    public void MoveInLeaf(int records)
     {
-        var index = _index + direction;
-        if ((uint)index >= (uint)_leaf.Count || _leaf[index].Key.Length > keyBytesMax)
-        {
-            return false;
-        }
-
-        _node = _leaf[index];
-        _index = index;
-        return true;
+        _index += records;
+        _node = _leaf[_index];
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -173,10 +184,45 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
         return true;
     }
 
-    private bool TryBegin(int direction, out Page root)
+    /// <summary>A search has ended before this index of a leaf. If it has not found its key, damage might hide that in the gap.</summary>
+    private bool Land(Page leaf, int index, scoped ReadOnlySpan<byte> key, bool isFound)
+    {
+        Enter(leaf, 1);
+        _index = index - 1;
+        if (!isFound && Gaps?.TryVerifyMiss(tree, key, _path.Route, leaf, index, GapUse.Walk) == false)
+        {
+            reader.ThrowCold();
+        }
+
+        return MoveNext();
+    }
+
+    private unsafe void FindPath()
+    {
+        var leaf = _path.Descend(tree, _leaf[0].Key);
+        if (leaf.IsMissing)
+        {
+            reader.ThrowCold();
+        }
+
+        if (leaf.Start != _leaf.Start)
+        {
+            reader.ThrowDamaged(MDBResultCode.Corrupted);
+        }
+
+        _lacksPath = false;
+    }
+
+    private void Reset(int direction)
     {
         _path.Clear();
+        _lacksPath = false;
         (_direction, _leavesPassed, _leavesAhead, _valuesMissed, ReadsWholeValues) = (direction, 0, 0, 0, false);
+    }
+
+    private bool TryBegin(int direction, out Page root)
+    {
+        Reset(direction);
         var number = reader.RootOf(tree);
         root = number == PageFile.NoPage ? default : Read(number);
         return !root.IsMissing;
