@@ -147,13 +147,16 @@ internal readonly ref struct ListedSets(KeyspaceView db, CommandArgs args, Items
                 continue;
             }
 
+            using var other = new MemberProbe(sets[i], members.Count);
+
+            // The charges follow the places, and the lookups follow the names. A budget must end at the same charge in each release.
             for (var place = members.Count - 1; place >= 0; place--)
             {
-                if (sets[i].TryGetMember(members.NameAt(place), out _) != keepsCommon)
-                {
-                    members.Remove(members.NameAt(place));
-                }
+                db.Meter.Lookup(members.NameAt(place).Length);
             }
+
+            using var paused = db.Meter.Pause();
+            members.Filter(other, keepsCommon);
         }
     }
 }

@@ -19,13 +19,14 @@ internal sealed class SetWalk : IDisposable
 
     // The set whose members are asked for, and those that decide about them.
     private readonly ItemCursor? _first;
-    private readonly ItemsOfKey[] _others = [];
+    private readonly MemberProbe[] _others = [];
 
     // All sets, or for a difference the others: each stands on a member, and the least of them comes first.
     private readonly PriorityQueue<ItemCursor, ItemCursor> _ordered = new(
-        Comparer<ItemCursor>.Create(static (left, right) => left.Name.SequenceCompareTo(right.Name)));
+        Comparer<ItemCursor>.Create(static (left, right) => NameOrder.Compare(left.Name, right.Name)));
 
     private byte[] _union = [];
+    private int _unionBytes;
 
     public SetWalk(SetOperation operation, ItemsOfKey[] sets, WorkMeter meter)
     {
@@ -38,17 +39,19 @@ internal sealed class SetWalk : IDisposable
 
         var first = operation == SetOperation.Difference ? 0 : Array.IndexOf(sets, sets.MinBy(static set => set.Count));
         _first = sets[first].Members();
-        _others = [.. sets.Where((_, i) => i != first)];
-        if (operation == SetOperation.Difference && sets[0].Count * _others.Length > _others.Sum(static set => set.Count))
+        ItemsOfKey[] others = [.. sets.AsSpan(0, first), .. sets.AsSpan(first + 1)];
+        if (operation == SetOperation.Difference && sets[0].Count * others.Length > others.Sum(static set => set.Count))
         {
             // To walk over the others is less work than to ask each of them for each member.
-            Order(_others);
-            _others = [];
+            Order(others);
+            return;
         }
+
+        _others = Array.ConvertAll(others, set => new MemberProbe(set, sets[first].CountWithoutTimes));
     }
 
     /// <summary>Valid until the next call.</summary>
-    public ReadOnlySpan<byte> Current => _first is null ? _union : _first.Name;
+    public ReadOnlySpan<byte> Current => _first is null ? _union.AsSpan(0, _unionBytes) : _first.Name;
 
     /// <summary>The walk stands on a member of the result.</summary>
     public bool IsFound { get; private set; }
@@ -95,6 +98,11 @@ internal sealed class SetWalk : IDisposable
     public void Dispose()
     {
         _first?.Dispose();
+        foreach (var other in _others)
+        {
+            other.Dispose();
+        }
+
         while (_ordered.TryDequeue(out var cursor, out _))
         {
             cursor.Dispose();
@@ -145,8 +153,15 @@ internal sealed class SetWalk : IDisposable
             return false;
         }
 
-        _union = _ordered.Peek().Name.ToArray();
-        return IsPassed(_union);
+        var name = _ordered.Peek().Name;
+        if (name.Length > _union.Length)
+        {
+            _union = new byte[name.Length];
+        }
+
+        name.CopyTo(_union);
+        _unionBytes = name.Length;
+        return IsPassed(Current);
     }
 
     /// <summary>Passes the members up to this one. True if a set has it.</summary>
@@ -167,7 +182,7 @@ internal sealed class SetWalk : IDisposable
     {
         foreach (var other in _others)
         {
-            if (!other.TryGetMember(member, out _))
+            if (!other.TryGet(member, out _))
             {
                 return false;
             }
@@ -180,7 +195,7 @@ internal sealed class SetWalk : IDisposable
     {
         foreach (var other in _others)
         {
-            if (other.TryGetMember(member, out _))
+            if (other.TryGet(member, out _))
             {
                 return true;
             }

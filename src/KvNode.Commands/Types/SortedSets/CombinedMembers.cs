@@ -13,9 +13,9 @@ internal sealed class CombinedMembers : IDisposable
     private readonly Func<double, double, double> _aggregate;
     private readonly WorkMeter _meter;
 
-    // For an intersection or a difference: the members, and the number of sets that give them their score.
+    // For an intersection or a difference: the members, and the sets that give them their score.
     private readonly SetWalk? _walk;
-    private readonly int _scored;
+    private readonly MemberProbe[] _scored = [];
 
     // For a union: a cursor for each set, and the indexes of those that stand on a member. Of equal members the first set's comes first.
     private readonly ItemCursor[] _cursors = [];
@@ -30,7 +30,7 @@ internal sealed class CombinedMembers : IDisposable
         _sets = operation == SetOperation.Difference ? sets : [.. sets.OrderBy(static set => set.Count)];
         (_aggregate, _meter) = (aggregate, meter);
         _ordered = new(Comparer<int>.Create((left, right) =>
-            _cursors[left].Name.SequenceCompareTo(_cursors[right].Name) is var order and not 0 ? order : left - right));
+            NameOrder.Compare(_cursors[left].Name, _cursors[right].Name) is var order and not 0 ? order : left - right));
         if (operation == SetOperation.Union)
         {
             _cursors = Array.ConvertAll(_sets, static set => set.Items.Members());
@@ -38,7 +38,7 @@ internal sealed class CombinedMembers : IDisposable
         }
 
         _walk = new SetWalk(operation, Array.ConvertAll(_sets, static set => set.Items), meter);
-        _scored = operation == SetOperation.Difference ? 1 : _sets.Length;
+        _scored = Array.ConvertAll(operation == SetOperation.Difference ? _sets[..1] : _sets, set => new MemberProbe(set.Items, _sets[0].Count));
     }
 
     /// <summary>Valid until the next call.</summary>
@@ -54,9 +54,9 @@ internal sealed class CombinedMembers : IDisposable
         }
 
         var isFound = _walk.MoveNext();
-        for (var i = 0; isFound && i < _scored; i++)
+        for (var i = 0; isFound && i < _scored.Length; i++)
         {
-            _ = _sets[i].Items.TryGetMember(Member, out var value);
+            _ = _scored[i].TryGet(Member, out var value);
             Score = i == 0 ? _sets[i].ScoreOf(value) : _aggregate(Score, _sets[i].ScoreOf(value));
         }
 
@@ -66,6 +66,11 @@ internal sealed class CombinedMembers : IDisposable
     public void Dispose()
     {
         _walk?.Dispose();
+        foreach (var set in _scored)
+        {
+            set.Dispose();
+        }
+
         foreach (var cursor in _cursors)
         {
             cursor.Dispose();
