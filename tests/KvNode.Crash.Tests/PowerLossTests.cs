@@ -49,6 +49,63 @@ public sealed class PowerLossTests : IDisposable
         OrKeep(place, "the last moment", () => CheckImage(place, "high", load, image.AnswersAt(journal.Records.Count, Writers)));
     });
 
+    /// <summary>Each round writes long heads, and moves one of the round before to records. A round is one script, so an image has all of it or none.</summary>
+    [Fact]
+    public void CollectionsInLongHeadsSurvivePowerLoss() => Seeds.Run(nameof(CollectionsInLongHeadsSurvivePowerLoss), random =>
+    {
+        const string Round = """
+            local n, words = redis.call('INCR', 'rounds'), {}
+            for i = 1, 60 do words[2 * i - 1] = n * 100 + i words[2 * i] = 'member-' .. i end
+            redis.call('HSETEX', 'timed' .. n, 'EX', 100000, 'FIELDS', 60, unpack(words))
+            redis.call('ZADD', 'zset' .. n, unpack(words))
+            redis.call('SADD', 'set' .. n, unpack(words))
+            redis.call('RPUSH', 'list' .. n, unpack(words))
+            redis.call('HPERSIST', 'timed' .. n - 1, 'FIELDS', 1, n * 100 - 99)
+            redis.call('LPOP', 'list' .. n - 1)
+            return n
+            """;
+        const string Count = """
+            local rounds, items = tonumber(redis.call('GET', 'rounds') or 0), 0
+            for n = 1, rounds + 1 do
+                items = items + #redis.call('HKEYS', 'timed' .. n) + #redis.call('ZRANGE', 'zset' .. n, 0, -1)
+                    + #redis.call('SMEMBERS', 'set' .. n) + #redis.call('LRANGE', 'list' .. n, 0, -1)
+            end
+            return {rounds, items}
+            """;
+        Directory.CreateDirectory(Data);
+        using (var notes = Posix.OpenAppend(JournalPath))
+        using (var node = StartUnderJournal("high", threads: null))
+        {
+            using var client = node.Connect(TimeSpan.FromSeconds(60));
+            for (var round = 1; round <= 30; round++)
+            {
+                Assert.Equal(round, client.Call("EVAL", Round, 0).Integer);
+                PowerLossJournal.NoteAnswer(notes, 0, round);
+                Assert.False(round % 6 == 0 && client.Call("RAFTSHRINKLOG").IsError);
+            }
+
+            node.FreezeAndKill9();
+        }
+
+        var journal = PowerLossJournal.Read(JournalPath);
+        var image = new CrashImage(journal);
+        for (var i = 0; i < 4; i++)
+        {
+            var (cut, place) = (random.Next(journal.Records.Count / 2, journal.Records.Count), _directory.Sub($"image{i}"));
+            image.Build(place, cut, (LossMode)i, new Random(random.Next()));
+            OrKeep(place, $"cut {cut} of {journal.Records.Count}, {(LossMode)i}", () =>
+            {
+                _ = RunCheck(place);
+                using var node = NodeProcess.Start(Options(place, "high"));
+                using var client = node.Connect();
+                var found = client.Call("EVAL", Count, 0);
+                var rounds = found[0].Integer;
+                Assert.InRange(rounds, image.AnswersAt(cut, writers: 1)[0], 30);
+                Assert.Equal((360 * rounds) - Math.Max(rounds - 1, 0), found[1].Integer);
+            });
+        }
+    });
+
     /// <summary>Nothing has been answered yet, and nobody wants to be told that the store is damaged.</summary>
     [Fact]
     public void PowerLossDuringTheFirstStartLeavesADirectoryToStartIn()
@@ -152,15 +209,7 @@ public sealed class PowerLossTests : IDisposable
             HasLongValues = true,
             AfterAnswer = (writer, count) => PowerLossJournal.NoteAnswer(notes, writer, count),
         };
-        using var node = NodeProcess.Start(Options(Data, durability, threads) with
-        {
-            Environment = new Dictionary<string, string>(StringComparer.Ordinal)
-            {
-                ["LD_PRELOAD"] = Shim.PowerLoss,
-                ["POWERLOSS_DIR"] = Data,
-                ["POWERLOSS_JOURNAL"] = JournalPath,
-            },
-        });
+        using var node = StartUnderJournal(durability, threads);
         using var admin = node.Connect(TimeSpan.FromSeconds(60));
         load.Start(node.Port);
         for (var step = 0; load.Answered < answers; step++)
@@ -185,6 +234,16 @@ public sealed class PowerLossTests : IDisposable
 
         return load;
     }
+
+    private NodeProcess StartUnderJournal(string durability, int? threads) => NodeProcess.Start(Options(Data, durability, threads) with
+    {
+        Environment = new Dictionary<string, string>(StringComparer.Ordinal)
+        {
+            ["LD_PRELOAD"] = Shim.PowerLoss,
+            ["POWERLOSS_DIR"] = Data,
+            ["POWERLOSS_JOURNAL"] = JournalPath,
+        },
+    });
 
     private static void CheckStarts(string place)
     {

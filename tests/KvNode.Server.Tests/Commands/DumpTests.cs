@@ -32,6 +32,39 @@ public sealed class DumpTests
 
     private static bool IsStream(JsonNode vector) => vector["kvnode"]!.ToString() == "accept" && vector["type"]!.ToString() == "stream";
 
+    /// <summary>The members of a long payload are stored without a lookup until a name repeats. The first ones are in a head for a while.</summary>
+    [Theory]
+    [InlineData(2, "SCARD")]
+    [InlineData(4, "HLEN")]
+    [InlineData(5, "ZCARD")]
+    public void ANameThatRepeatsInALongPayloadIsFound(byte type, string count)
+    {
+        const int Members = 1000;
+        using var runner = new CommandRunner();
+        foreach (var last in (int[])[Members, 0, Members - 1])
+        {
+            using var payload = new RespWriter();
+            RdbWriter.WriteType(payload, type);
+            RdbWriter.WriteLength(payload, Members + 1);
+            foreach (var number in Enumerable.Range(0, Members).Append(last))
+            {
+                RdbWriter.WriteString(payload, Wire.Bytes($"member{number}"));
+                if (count == "HLEN")
+                {
+                    RdbWriter.WriteString(payload, "value"u8);
+                }
+                else if (count == "ZCARD")
+                {
+                    payload.Raw(BitConverter.GetBytes(1.5));
+                }
+            }
+
+            RdbPayload.Close(payload);
+            Assert.Equal(last == Members ? "+OK\r\n" : Wrong, Restore(runner, payload.Written.ToArray()));
+            Assert.Equal($":{Members + 1}\r\n", runner.Run($"{count} k"));
+        }
+    }
+
     [Fact]
     public void EveryRecordedStreamIsRead()
     {

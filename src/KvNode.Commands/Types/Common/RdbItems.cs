@@ -25,11 +25,14 @@ internal ref struct RdbItems : IItemSource, IDisposable
         var accepted = rules ?? new RdbRules(ClusterLevel.OfThisProgram);
         (_type, _overwrites) = (type, accepted.Overwrites);
         RdbType = bytes[0];
+        PayloadBytes = bytes.Length;
         IsWrong = !RdbValue.TryOpen(bytes, DataType.EncodingOf(bytes[0])!.Value, _packed, accepted.TakesShortLengths, out _elements);
     }
 
     /// <summary>The payload's first byte.</summary>
     public byte RdbType { get; }
+
+    public int PayloadBytes { get; }
 
     /// <summary>An item with a longer name is wrong.</summary>
     public int NameBytesMax { get; init; } = int.MaxValue;

@@ -70,8 +70,10 @@ internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings
     protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
     {
         using var hash = db.Hash(key);
+        using var fill = new NameFill(db, isNew: !hash.Exists, items.PayloadBytes);
         while (items.MoveNext())
         {
+            fill.Note(items.Name);
             _ = hash.Set(items.Name, items.Value) || items.TryRepeat();
         }
 

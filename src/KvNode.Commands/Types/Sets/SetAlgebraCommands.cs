@@ -151,7 +151,7 @@ internal static class SetAlgebraCommands
         using var fill = cx.Db.Fill();
         while (members.MoveNext())
         {
-            target.AddNew(members.Current);
+            _ = target.Add(members.Current);
         }
 
         cx.Reply.Integer(target.Count);

@@ -127,8 +127,10 @@ internal sealed class SetType() : PlainType(ItemParts.Name, (2, RdbForm.Strings)
     protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
     {
         using var set = db.Set(key);
+        using var fill = new NameFill(db, isNew: !set.Exists, items.PayloadBytes);
         while (items.MoveNext())
         {
+            fill.Note(items.Name);
             _ = set.Add(items.Name, sortsNumbers: items.RdbType != RdbTypes.PackedSet) || items.TryRepeat();
         }
 

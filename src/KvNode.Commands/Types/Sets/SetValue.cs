@@ -36,15 +36,25 @@ internal ref struct SetValue : IMemberValue
             return false;
         }
 
-        Store(member, sortsNumbers);
-        return true;
-    }
+        var isFirst = !Exists;
+        if (isFirst)
+        {
+            _order.Begin(ref _items, sortsNumbers);
+        }
 
-    /// <summary>The same, at the same charge, for what cannot be a member yet.</summary>
-    public void AddNew(scoped ReadOnlySpan<byte> member)
-    {
-        _items.CountMiss(member);
-        Store(member, sortsNumbers: true);
+        if (!_items.Order.IsEmpty)
+        {
+            AddToOrder(member);
+        }
+
+        _items.Put(Collection.Member, member, default, isNew: true);
+        if (isFirst && !sortsNumbers && !_items.Order.IsEmpty && _items.Changes is { } changes)
+        {
+            SetType.BeginUnsorted(changes, _items.Key, member);
+        }
+
+        _items.Changes?.Add("SADD"u8, _items.Key, member);
+        return true;
     }
 
     /// <returns>True when it was a member.</returns>
@@ -112,28 +122,6 @@ internal ref struct SetValue : IMemberValue
     public readonly ListedMembers? List() => MemberOrder.List(_items);
 
     public void Dispose() => _order.Save(ref _items);
-
-    private void Store(scoped ReadOnlySpan<byte> member, bool sortsNumbers)
-    {
-        var isFirst = !Exists;
-        if (isFirst)
-        {
-            _order.Begin(ref _items, sortsNumbers);
-        }
-
-        if (!_items.Order.IsEmpty)
-        {
-            AddToOrder(member);
-        }
-
-        _items.Put(Collection.Member, member, default, isNew: true);
-        if (isFirst && !sortsNumbers && !_items.Order.IsEmpty && _items.Changes is { } changes)
-        {
-            SetType.BeginUnsorted(changes, _items.Key, member);
-        }
-
-        _items.Changes?.Add("SADD"u8, _items.Key, member);
-    }
 
     /// <summary>The set loses its order where Redis makes a hash table of it.</summary>
     private void AddToOrder(scoped ReadOnlySpan<byte> member)

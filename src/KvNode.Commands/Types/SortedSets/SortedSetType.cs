@@ -134,8 +134,10 @@ internal sealed class SortedSetType() : PlainType(
     protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
     {
         using var set = db.SortedSet(key);
+        using var fill = new NameFill(db, isNew: !set.Exists, items.PayloadBytes);
         while (items.MoveNext())
         {
+            fill.Note(items.Name);
             if (!set.TryGetScore(items.Name, out var before))
             {
                 set.Add(items.Name, ScoreBytes.Read(items.Value));

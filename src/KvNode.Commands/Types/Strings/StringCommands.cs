@@ -119,15 +119,24 @@ internal static class StringCommands
     }
 
     /// <summary>Lets the CPU's cache misses of the next keys overlap.</summary>
-    private static void FetchKeys(KeyspaceView db, CommandArgs args, int first)
+    private static void FetchKeys(KeyspaceView db, CommandArgs args, int first, int step = 1, bool isRead = true)
     {
-        var end = Math.Min(first + KeyspaceView.ExpectedKeysMax, args.Count);
-        for (var i = first; i < end; i++)
+        var end = Math.Min(first + (KeyspaceView.ExpectedKeysMax * step), args.Count);
+        for (var i = first; i < end; i += step)
         {
-            db.Expect(args[i]);
+            db.Expect(args[i], isRead);
         }
 
         db.FetchExpected();
+    }
+
+    /// <summary>MSET and MSETNX call this before each key. One call in <see cref="KeyspaceView.ExpectedKeysMax"/> fetches the next ones.</summary>
+    private static void FetchPairs(in WriteContext cx, int at, bool isRead)
+    {
+        if (at % (2 * KeyspaceView.ExpectedKeysMax) == 1 && at + 2 < cx.Args.Count && cx.Db.IsBeyondCaches)
+        {
+            FetchKeys(cx.Db, cx.Args, at, step: 2, isRead);
+        }
     }
 
     private static IEnumerator<Pause>? BeginMultiGet(ref ReadContext cx)
@@ -179,6 +188,7 @@ internal static class StringCommands
     {
         for (var i = 1; i + 1 < cx.Args.Count; i += 2)
         {
+            FetchPairs(cx, i, isRead: false);
             cx.Db.SetString(cx.Args[i], cx.Args[i + 1]);
         }
 
@@ -190,6 +200,7 @@ internal static class StringCommands
     {
         for (var i = 1; i < cx.Args.Count; i += 2)
         {
+            FetchPairs(cx, i, isRead: true);
             if (cx.Db.Exists(cx.Args[i]))
             {
                 cx.Reply.Integer(0);

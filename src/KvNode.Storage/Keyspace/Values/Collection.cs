@@ -176,6 +176,11 @@ public ref struct Collection
 
         view.Meter.Lookup(member.Length);
         view.SearchedCollection = id;
+        if (id >= view.FirstFilledId)
+        {
+            return false;
+        }
+
         var name = id == 0 ? default : view.NameItem(id, kind, member);
         var isFound = id == 0 ? inline.TryGet(kind, member, out value) : view.Layers.TryGetItem(id, name, KeyHash.Of(Tables.Items, name), out value);
         view.Meter.Read(isFound ? CompressedText.LengthOfItem(tag, value) : 0);
@@ -340,17 +345,12 @@ public ref struct Collection
     /// <summary>Stores an item that cannot be there yet, without the lookup. The meter counts that lookup, because its prices are a part of the log's meaning.</summary>
     public void PutNew(byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value)
     {
-        CountMiss(member);
-        Put(kind, member, value, isNew: true);
-    }
-
-    /// <summary>Charges the lookup of an item that is known to be absent.</summary>
-    public readonly void CountMiss(scoped ReadOnlySpan<byte> member)
-    {
         if (Exists)
         {
             Meter.Lookup(member.Length);
         }
+
+        Put(kind, member, value, isNew: true);
     }
 
     /// <summary>Replaces the value of an item that is no member, and on which no cursor stands. A counter that a command changes a thousand
@@ -612,6 +612,7 @@ public ref struct Collection
         }
 
         using var paused = writer.Meter.Pause();
+        using var fill = writer.Fill();
         _id = writer.TakeCollectionId();
         foreach (var kind in _layout.ItemKinds)
         {

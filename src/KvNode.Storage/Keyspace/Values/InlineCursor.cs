@@ -164,7 +164,7 @@ internal sealed class InlineCursor
             var low = 0;
             for (int high = i, middle = i - 1; low < high; middle = (low + high) / 2)
             {
-                (low, high) = entries[middle].Name(bytes).SequenceCompareTo(entry.Name(bytes)) < 0 ? (middle + 1, high) : (low, middle);
+                (low, high) = NameOrder.Compare(entries[middle].Name(bytes), entry.Name(bytes)) < 0 ? (middle + 1, high) : (low, middle);
             }
 
             entries[low..i].CopyTo(entries[(low + 1)..]);

@@ -71,7 +71,7 @@ internal sealed class InlineIndex
     {
         Version++;
         var shift = Vector128.Create(unchecked((ushort)bytes));
-        for (var i = place + 1; i < _count; i += Vector128<ushort>.Count)
+        for (var i = place + 1; bytes != 0 && i < _count; i += Vector128<ushort>.Count)
         {
             (Vector128.Create(_offsets, i) + shift).CopyTo(_offsets, i);
         }

@@ -488,7 +488,7 @@ internal struct InlineItems
             : value.Length == sizeof(ulong) && entry.NameAt - entry.ValueAt == sizeof(ulong)
                 ? BinaryPrimitives.ReadUInt64BigEndian(entry.Value(bytes)).CompareTo(BinaryPrimitives.ReadUInt64BigEndian(value))
             : entry.Value(bytes).SequenceCompareTo(value);
-        return order != 0 ? order : entry.Name(bytes).SequenceCompareTo(name);
+        return order != 0 ? order : NameOrder.Compare(entry.Name(bytes), name);
     }
 
     /// <summary>A new item of this number leaves no gap.</summary>

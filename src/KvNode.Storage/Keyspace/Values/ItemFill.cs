@@ -3,13 +3,22 @@ namespace KvNode.Storage;
 /// <summary>See <see cref="WriteView.Fill"/>.</summary>
 public readonly ref struct ItemFill
 {
-    private readonly BufferItems _items;
+    // Null: it does nothing.
+    private readonly WriteView? _view;
 
-    internal ItemFill(BufferItems items)
+    internal ItemFill(WriteView view)
     {
-        _items = items;
-        items.BeginFill();
+        _view = view;
+        view.FirstFilledId = view.NextCollectionId;
+        view.Layers.Top.Items.BeginFill();
     }
 
-    public void Dispose() => _items.EndFill();
+    public void Dispose()
+    {
+        if (_view is not null)
+        {
+            _view.FirstFilledId = ulong.MaxValue;
+            _view.Layers.Top.Items.EndFill();
+        }
+    }
 }

@@ -107,6 +107,9 @@ public abstract class KeyspaceView
 
     internal LayerStack Layers { get; } = new();
 
+    /// <summary>During a <see cref="WriteView.Fill"/>, a lookup in a collection with this or a later id would find nothing, so it is left out.</summary>
+    internal ulong FirstFilledId { get; set; } = ulong.MaxValue;
+
     /// <summary>For the command that looks up many items in one head.</summary>
     internal InlineIndex InlineIndex => field ??= new InlineIndex();
 

@@ -445,7 +445,7 @@ public sealed class WriteView : KeyspaceView
 
     /// <summary>Until the result is disposed, the caller only adds items to one new collection, each once. No lookup or walk finds them before.
     /// The buffer then indexes them together, which is several times as fast.</summary>
-    public ItemFill Fill() => new(Layers.Top.Items);
+    public ItemFill Fill() => FirstFilledId == ulong.MaxValue ? new ItemFill(this) : default;
 
     /// <summary>From here on the writes of the present command can be taken back.</summary>
     public WriteMark Mark()
