@@ -99,6 +99,27 @@ public sealed class DrawTests : IDisposable
         });
     }
 
+    /// <summary>The first draws count the collection and copy its names. A write then outdates some of the copies.</summary>
+    [Theory]
+    [InlineData("SRANDMEMBER k 100", "SREM", 10_000)]
+    [InlineData("SRANDMEMBER k -100", "SREM", 1000)]
+    [InlineData("HRANDFIELD k 100 WITHVALUES", "HDEL", 10_000)]
+    [InlineData("ZRANDMEMBER k 100 WITHSCORES", "ZREM", 10_000)]
+    public void AReadFindsTheMembersOfAWalkWithoutOne(string command, string remove, int members)
+    {
+        var names = Fill(_runner, command[0], members);
+        for (var round = 0; round < 30; round++)
+        {
+            _ = _runner.Run($"{remove} k {names[round * 31]}");
+            var drawn = Read(command);
+            _seed--;
+            Assert.Equal(Read(command, ClusterLevel.OfThisProgram, out var walked, hasBudget: true), drawn);
+            _seed--;
+            _ = Read(command, ClusterLevel.OfThisProgram, out var steps);
+            Assert.InRange(steps, 0, round < 29 ? members : walked / 4);
+        }
+    }
+
     [Theory]
     [InlineData(3)]
     [InlineData(-30)]
@@ -251,16 +272,18 @@ public sealed class DrawTests : IDisposable
 
     private string[] Read(string line) => Read(line, ClusterLevel.OfThisProgram, out _);
 
-    private string[] Read(string line, int level, out long steps)
+    private string[] Read(string line, int level, out long steps, bool hasBudget = false)
     {
         using var reply = new RespWriter();
         using var view = _runner.Store.Store.OpenView();
+        view.Meter.Start(hasBudget ? int.MaxValue : long.MaxValue);
         var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
         var cx = new ReadContext(new CommandArgs(raw, ranges), view, reply, _runner.Cursors) { State = _state, Seed = ++_seed, Level = level };
         _ = CommandTable.Default.TryFindRow(cx.Args, out var command);
         steps = -view.Layers.Steps;
         ((ReadCommand)command!).Run(ref cx);
         steps += view.Layers.Steps;
+        view.Meter.Stop();
         return Names(Wire.Text(reply.Written));
     }
 }

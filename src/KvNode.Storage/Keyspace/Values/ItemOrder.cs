@@ -12,6 +12,9 @@ public readonly struct ItemOrder
     // A draw walks so many items without counts.
     private const int DrawnByWalkMax = 1024;
 
+    // A draw that nobody pays for uses the counts if it wants fewer than one in so many items.
+    private const int FreeGapMin = 8;
+
     private readonly KeyspaceView _view;
     private readonly ulong _id;
     private readonly InlineItems _inline;
@@ -49,13 +52,14 @@ public readonly struct ItemOrder
     public long TakeUncounted(long rank) => rank <= FewItems || IsSmall ? 0 : PayForCounting();
 
     /// <summary>Opens a walk that stops at so many ranks.</summary>
-    public RankCursor Visit(long stops) => new(this, Jumps(stops));
+    public RankCursor Visit(long stops) => new(this, Jumps(stops) || JumpsForFree(stops), mayCopy: IsUnpriced);
 
     /// <summary>About how many items such a walk passes, and how many have to be counted before, as in <see cref="TakeUncounted"/>.</summary>
     public (long Passed, long Uncounted) EstimateVisit(long stops) =>
         stops == 0 ? default
         : WithDueMembers(stops) is { } stored ? stored.EstimateVisit(stops + (stops * stored.Count / _count))
         : HasDueMembers ? (2 * (_count + DueMembers), 0)
+        : JumpsForFree(stops) ? (stops * ItemRanks.FineStretchItems, PayForCounting())
         : Jumps(stops) ? (stops * FewItems / 2, PayForCounting()) : (stops == 1 ? _count / 2 : _count, 0);
 
     /// <summary>The order of all stored members, if this one leaves due members out and so few draws are quicker there. A draw is then repeated
@@ -260,7 +264,16 @@ public readonly struct ItemOrder
         return isFound ? Scan(stretch.Start.Span, [], descending: false) : null;
     }
 
+    internal ReadOnlySpan<byte> ValueOf(scoped ReadOnlySpan<byte> name)
+    {
+        Invariant.Check(Collection.TryGet(_view, _id, default, _kind, name, out var value), "the names of a stretch are those of its items");
+        return value;
+    }
+
+    /// <summary>This decides the price of a draw, so it assumes the longest stretches.</summary>
     private bool Jumps(long stops) => !HasDueMembers && _count > DrawnByWalkMax && stops < _count / FewItems;
+
+    private bool JumpsForFree(long stops) => IsUnpriced && _id != 0 && !HasDueMembers && stops < _count / FreeGapMin && (_count > DrawnByWalkMax || SkipsWalk);
 
     private long PayForCounting()
     {

@@ -4,26 +4,36 @@ namespace KvNode.Storage;
 /// time; dispose before the view, and before the collection changes.</summary>
 public sealed class RankCursor : IDisposable
 {
+    // A seek takes about as long as so many steps.
+    private const int JumpedItemsMin = 2 * ItemRanks.FineStretchItems;
+
     private readonly ItemOrder _order;
+    private readonly bool _mayCopy;
 
     // The walk has the price of jumps, also on a node whose counts cannot answer.
     private readonly bool _isPricedAsJumps;
     private ItemCursor? _items;
     private bool _jumps;
 
-    // The rank of the item that the next step finds.
+    // The rank of the item that the next step of _items finds.
     private long _next;
 
     // The last rank for which a jump was considered.
-    private long _target;
+    private long _target = -1;
 
-    internal RankCursor(ItemOrder order, bool jumps) => (_order, _jumps, _isPricedAsJumps) = (order, jumps, jumps);
+    // The cursor stands on that rank in this copy of names, and _items has stayed behind.
+    private bool _isInCopy;
+    private StretchNames _copy;
+    private int _indexInCopy;
+
+    /// <param name="mayCopy">No price depends on the way to a rank, so a jump may end in a copy of its stretch's names.</param>
+    internal RankCursor(ItemOrder order, bool jumps, bool mayCopy) => (_order, _jumps, _isPricedAsJumps, _mayCopy) = (order, jumps, jumps, mayCopy);
 
     /// <inheritdoc cref="ItemCursor.Name"/>
-    public ReadOnlySpan<byte> Name => _items!.Name;
+    public ReadOnlySpan<byte> Name => _isInCopy ? _copy[_indexInCopy] : _items!.Name;
 
     /// <inheritdoc cref="ItemCursor.Value"/>
-    public ReadOnlySpan<byte> Value => _items!.Value;
+    public ReadOnlySpan<byte> Value => _isInCopy ? _order.ValueOf(Name) : _items!.Value;
 
     /// <summary>The items that it has passed or visited.</summary>
     internal long Steps { get; private set; }
@@ -70,7 +80,15 @@ public sealed class RankCursor : IDisposable
     {
         if (_jumps && rank != _target)
         {
-            Jump(_target = rank);
+            _target = rank;
+            _isInCopy = _mayCopy && _order.TryGetNames(rank, out _copy, out _indexInCopy);
+            Jump(rank);
+        }
+
+        if (_isInCopy)
+        {
+            Steps++;
+            return true;
         }
 
         _items ??= _order.ScanFrom(0, descending: false);
@@ -81,7 +99,7 @@ public sealed class RankCursor : IDisposable
 
     private void Jump(long rank)
     {
-        if (rank - _next < ItemRanks.StretchItems)
+        if (_isInCopy || rank - _next < JumpedItemsMin)
         {
             return;
         }
