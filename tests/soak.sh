@@ -38,6 +38,8 @@
 #   ModuleSizeTests   100 million samples of a time series at a node of 256 MiB; takes its own time
 #   StockLuaTests     random scripts: the same results as in the original Lua
 #   PriceTests        random calls of Lua's functions: each ends within its budget
+#   QuickAnglesTests  ten million arguments: the quick sines and arcsines have the bits of the series; takes its own time
+#   GeoBorderTests    five million pairs of places: an estimate decides as their distance does; takes its own time
 #   SlowDiskTests     three nodes: syncs of five seconds; takes its own time
 #   LargeValueTests   three nodes: 20 clients with 64 MiB each; takes its own time
 #   ThresholdTests    three unlike nodes beside a Redis: values around each size at which their form changes
@@ -87,7 +89,7 @@ upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
 trials="LongTrialTests OperatorDay.OperatorDayTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests Front.FrontRowTests StreamStateTests ReplicaRowTests CollectionOrderTests
-    HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
+    HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests QuickAnglesTests GeoBorderTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
     SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests FrontFaultTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
@@ -164,12 +166,12 @@ for class in $classes; do
             ;;
         ArqTests | BalancerTests | SearchApplicationTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;
-        EqualWorkTests | PacingTests | SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | CompressionTests | Archive.S3ServiceTests)
+        EqualWorkTests | GeoBorderTests | PacingTests | SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | CompressionTests | Archive.S3ServiceTests)
             project=KvNode.Server.Tests ;;
         Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;
         HostileLoginTests | SlowReadBoundTests | SameAsRedis.* | StreamStateTests | ReplicaRowTests | CollectionOrderTests) project=KvNode.Conformance ;;
         ModuleSizeTests) project=KvNode.Conformance program=$PWD/artifacts/release/kvnode ;;
-        StockLuaTests | PriceTests) project=KvNode.Scripts.Tests ;;
+        StockLuaTests | PriceTests | QuickAnglesTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;
     esac
     KVNODE_BIN=$program run_class "$project" "$class" || failed+=("$class")

@@ -85,9 +85,9 @@ public static class PortableMath
         return x < 0 && IsOdd(y) ? -magnitude : magnitude;
     }
 
-    public static double Sin(double x) => double.IsFinite(x) ? SinOfQuarter(Reduce(x, out var quarter), quarter).High : double.NaN;
+    public static double Sin(double x) => QuickAngles.TrySin(x, out var sine) ? sine : SinBySeries(x).High;
 
-    public static double Cos(double x) => double.IsFinite(x) ? SinOfQuarter(Reduce(x, out var quarter), quarter + 1).High : double.NaN;
+    public static double Cos(double x) => QuickAngles.TryCos(x, out var cosine) ? cosine : CosBySeries(x).High;
 
     public static double Tan(double x)
     {
@@ -161,16 +161,7 @@ public static class PortableMath
 
     public static double Asin(double x) => Math.Abs(x) < TinyAngle ? x : AsinUnguarded(x);
 
-    public static double AsinUnguarded(double x)
-    {
-        if (!(Math.Abs(x) <= 1))
-        {
-            return double.NaN;
-        }
-
-        var cosine = Precise.Sqrt((1 - (Precise)x) * (1 + (Precise)x));
-        return x == 0 ? x : Math.Abs(x) == 1 ? Math.CopySign(HalfPi.High, x) : AtanOf(x / cosine).High;
-    }
+    public static double AsinUnguarded(double x) => QuickAngles.TryAsin(x, out var angle) ? angle : AsinBySeries(x);
 
     public static double Acos(double x)
     {
@@ -180,6 +171,21 @@ public static class PortableMath
         }
 
         return x == -1 ? HalfPi.High * 2 : AtanOf(Precise.Sqrt((1 - (Precise)x) / (1 + (Precise)x))).High * 2;
+    }
+
+    internal static Precise SinBySeries(double x) => double.IsFinite(x) ? SinOfQuarter(Reduce(x, out var quarter), quarter) : double.NaN;
+
+    internal static Precise CosBySeries(double x) => double.IsFinite(x) ? SinOfQuarter(Reduce(x, out var quarter), quarter + 1) : double.NaN;
+
+    internal static double AsinBySeries(double x)
+    {
+        if (!(Math.Abs(x) <= 1))
+        {
+            return double.NaN;
+        }
+
+        var cosine = Precise.Sqrt((1 - (Precise)x) * (1 + (Precise)x));
+        return x == 0 ? x : Math.Abs(x) == 1 ? Math.CopySign(HalfPi.High, x) : AtanOf(x / cosine).High;
     }
 
     private static bool IsRegular(double x) => x > 0 && double.IsFinite(x);

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode;
 
 /// <summary>A number as the sum of two doubles: about 106 bits.</summary>
@@ -12,6 +14,7 @@ public readonly record struct Precise(double High, double Low)
 
     public static implicit operator Precise(double value) => new(value, 0);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static Precise operator +(Precise left, Precise right)
     {
         var (sum, error) = Add(left.High, right.High);
@@ -24,6 +27,7 @@ public readonly record struct Precise(double High, double Low)
 
     public static Precise operator -(Precise left, Precise right) => left + -right;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static Precise operator *(Precise left, Precise right)
     {
         var product = Multiply(left.High, right.High);
@@ -50,6 +54,7 @@ public readonly record struct Precise(double High, double Low)
     public Precise Scale(double power) => new(High * power, Low * power);
 
     /// <summary>The exact product of two doubles.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static Precise Multiply(double left, double right)
     {
         var product = left * right;

@@ -68,7 +68,7 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
     }
 
     public static Union OfArea(Field field, GeoArea area) => new([.. area.FindCells().Select(cell =>
-        OfNumbers(field, cell.Scores, Items.Geo, term => area.Contains(GeoCell.PointOf(ScoreBytes.Read(term)), out _) ? 0 : term.Length))]);
+        OfNumbers(field, cell.Scores, Items.Geo, term => area.Contains(GeoCell.PointOf(ScoreBytes.Read(term))) ? 0 : term.Length))]);
 
     public override List<long>? Select(IndexView index, long until)
     {

@@ -19,16 +19,19 @@ internal sealed class FoundPlaces
         _members = new MemberList(bytesMax, meter);
         meter.Compute((long)request.Vertices * GeoPolygon.VertexSteps);
         var (area, memberSteps) = (request.Area, request.Level >= ClusterLevel.Third ? MemberSteps : Level2MemberSteps);
+        var needsDistances = request.WithDistance || request.StoresDistance || request.Direction != 0;
         foreach (var cell in set.Exists ? area.FindCells() : [])
         {
             using var members = set.Scan(cell.Scores);
             while (!(request.IsAny && _members.Count >= request.Count) && members.MoveNext())
             {
                 meter.Compute(memberSteps + request.Vertices);
-                if (area.Contains(GeoCell.PointOf(members.Score), out var distance))
+                var score = members.Score;
+                var point = GeoCell.PointOf(score);
+                if (area.Contains(point))
                 {
-                    _members.Add(members.Member, members.Score);
-                    _distances.Add(distance);
+                    _members.Add(members.Member, score);
+                    _distances.Add(needsDistances ? area.DistanceTo(point) : 0);
                 }
             }
         }
@@ -42,9 +45,7 @@ internal sealed class FoundPlaces
         if (request.Direction is not 0 and var direction)
         {
             _members.PayForSorting();
-
-            // Members at the same distance stay in their order.
-            _order.AsSpan().Sort((left, right) => direction * _distances[left].CompareTo(_distances[right]) is not 0 and var order ? order : left - right);
+            SortByDistance(direction);
         }
 
         Count = request.Count == 0 ? _order.Length : (int)Math.Min(request.Count, _order.Length);
@@ -59,6 +60,26 @@ internal sealed class FoundPlaces
 
     public double ScoreOf(int index) => _members.ScoreOf(_order[index]);
 
-    /// <summary>In meters.</summary>
+    /// <summary>In meters; 0 unless the request returns or stores distances, or sorts by them.</summary>
     public double DistanceOf(int index) => _distances[_order[index]];
+
+    /// <summary>Members at the same distance stay in their order. A distance that is no number counts as the least.</summary>
+    private void SortByDistance(int direction)
+    {
+        var keys = new double[_order.Length];
+        for (var i = 0; i < keys.Length; i++)
+        {
+            keys[i] = direction * (double.IsNaN(_distances[i]) ? -1 : _distances[i]);
+        }
+
+        Array.Sort(keys, _order);
+        for (var (first, end) = (0, 1); first < keys.Length; end++)
+        {
+            if (end == keys.Length || keys[end] != keys[first])
+            {
+                _order.AsSpan(first..end).Sort();
+                first = end;
+            }
+        }
+    }
 }

@@ -13,33 +13,25 @@ internal readonly record struct GeoArea(GeoPoint Center, double Width, double He
 
     private double Radius => IsCircle ? Width : Math.Sqrt((Width / 2 * (Width / 2)) + (Height / 2 * (Height / 2)));
 
-    /// <summary>Tells whether a place is in the area, and how many meters it is from the center.</summary>
-    public bool Contains(GeoPoint point, out double distance)
+    public bool Contains(GeoPoint point)
     {
-        distance = 0;
         if (Polygon is not null)
         {
-            var isInside = Polygon.Contains(point);
-
-            // The formula gives no number for some points that lie opposite each other on the globe.
-            distance = isInside ? double.MinNumber(Center.DistanceTo(point), GeoPoint.DistanceMax) : 0;
-            return isInside;
+            return Polygon.Contains(point);
         }
 
-        // On a globe the corner of a large rectangle is farther away than on a map, yet no farther than the way along two sides.
-        if (!Center.MayBeWithin(IsCircle ? Width : (Width + Height) / 2, point))
-        {
-            return false;
-        }
+        return IsCircle
+            ? Center.IsWithin(Width, point)
+            : point.LatitudeDistanceTo(Center) <= Height / 2 && point.IsWithin(Width / 2, Center with { Latitude = point.Latitude });
+    }
 
-        if (!IsCircle && (point.LatitudeDistanceTo(Center) > Height / 2
-            || point.DistanceTo(Center with { Latitude = point.Latitude }) > Width / 2))
-        {
-            return false;
-        }
+    /// <summary>The meters from the center to a place in the area.</summary>
+    public double DistanceTo(GeoPoint point)
+    {
+        var distance = Center.DistanceTo(point);
 
-        distance = Center.DistanceTo(point);
-        return !IsCircle || distance <= Width;
+        // The formula gives no number for some points that lie opposite each other on the globe.
+        return Polygon is null ? distance : double.MinNumber(distance, GeoPoint.DistanceMax);
     }
 
     /// <summary>Cells that cover the area together: the one of the center, and those of its eight neighbors that are needed.</summary>

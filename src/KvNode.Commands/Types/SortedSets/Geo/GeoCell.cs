@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Commands.Types.SortedSets.Geo;
 
 /// <summary>A cell of a map with <c>2^Steps</c> rows and as many columns.</summary>
@@ -73,8 +75,10 @@ internal readonly record struct GeoCell(uint Row, uint Column, int Steps)
         return new GeoCell((uint)row, (uint)column, steps);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private double Latitude(uint row) => -GeoPoint.LatitudeMax + (row * 1.0 / (1L << Steps) * (2 * GeoPoint.LatitudeMax));
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private double Longitude(uint column) => -GeoPoint.LongitudeMax + (column * 1.0 / (1L << Steps) * (2 * GeoPoint.LongitudeMax));
 
     /// <summary>Puts a zero bit behind each bit.</summary>
@@ -89,6 +93,7 @@ internal readonly record struct GeoCell(uint Row, uint Column, int Steps)
     }
 
     /// <summary>Takes every second bit.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static uint Gather(ulong x)
     {
         x &= 0x5555_5555_5555_5555;

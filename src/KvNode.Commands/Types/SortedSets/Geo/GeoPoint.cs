@@ -16,8 +16,8 @@ internal readonly record struct GeoPoint(double Longitude, double Latitude)
     private const double EarthRadius = 6372797.560856;
     private const double Radian = Math.PI / 180;
 
-    // An estimated distance is right to so many parts of the earth's radius.
-    private const double EstimateError = 1e-6;
+    // An estimated distance is right to so many meters. It is worst between opposite points of the globe, at less than one.
+    private const double EstimateError = 10;
 
     public bool IsOnMap => Math.Abs(Longitude) <= LongitudeMax && Math.Abs(Latitude) <= LatitudeMax;
 
@@ -59,13 +59,21 @@ internal readonly record struct GeoPoint(double Longitude, double Latitude)
     public double LatitudeDistanceTo(GeoPoint other) =>
         EarthRadius * Math.Abs((other.Latitude * Radian) - (Latitude * Radian));
 
-    /// <summary>False when the other point is certainly farther away. This is quick, and true for all points that are near.</summary>
-    public bool MayBeWithin(double meters, GeoPoint other)
+    /// <summary>Whether <see cref="DistanceTo"/> is at most so many meters. An estimate decides, unless the other point is near that border.</summary>
+    public bool IsWithin(double meters, GeoPoint other)
     {
+        if (LatitudeDistanceTo(other) > meters + EstimateError)
+        {
+            return false;
+        }
+
         var u = Math.Sin((other.Latitude - Latitude) * Radian / 2);
         var v = Math.Sin((other.Longitude - Longitude) * Radian / 2);
-        var a = (u * u) + (Math.Cos(Latitude * Radian) * Math.Cos(other.Latitude * Radian) * v * v);
-        return 2 * EarthRadius * (Math.Asin(Math.Sqrt(Math.Min(a, 1))) - EstimateError) <= meters;
+        var estimate = 2 * EarthRadius * Math.Asin(Math.Sqrt((u * u) + (Math.Cos(Latitude * Radian) * Math.Cos(other.Latitude * Radian) * v * v)));
+
+        // The formula gives no number for some points that lie opposite each other.
+        var isSure = Math.Abs(estimate - meters) > EstimateError && estimate < DistanceMax - EstimateError;
+        return (isSure ? estimate : DistanceTo(other)) <= meters;
     }
 
     private static double DistanceOf(double u, double v, double cosines) =>

@@ -20,7 +20,8 @@ internal static class GeoSearchCommands
     private const string Cost = "O(N+M*log(M)) where N is the number of members in the cells around the area and M that of members found.";
 
     // To look at a member costs as much as so many bytes of a value, and to compute its distance as well.
-    private const int MemberCost = 1024;
+    private const int MemberCost = 256;
+    private const int Level1MemberCost = 1024;
 
     // The estimate counts so many members one by one.
     private const int CountedMax = 4096;
@@ -67,6 +68,7 @@ internal static class GeoSearchCommands
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyRules = new() { TargetWordFrom = 5 },
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = (args, db) => Estimate(args, db, form), Records = RecordsOf(form) },
+            Level1 = new() { Work = (args, db) => Estimate(args, db, form, ClusterLevel.First) },
             Event = KeyEvent.Plain("georadiusstore"),
         };
 
@@ -104,7 +106,7 @@ internal static class GeoSearchCommands
             }
         }
 
-        return (count < CountedMax ? count : set.Count) * (MemberCost + request.Vertices);
+        return (count < CountedMax ? count : set.Count) * ((level == ClusterLevel.First ? Level1MemberCost : MemberCost) + request.Vertices);
     }
 
     private static IEnumerator<Pause>? Return(ref ReadContext cx, GeoForm form)

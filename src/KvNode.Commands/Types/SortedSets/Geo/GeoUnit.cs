@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using System.Text.Unicode;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.SortedSets.Geo;
@@ -46,8 +47,12 @@ internal static class GeoUnit
     }
 
     /// <summary>Writes a distance with four decimals.</summary>
-    public static void WriteDistance(RespWriter reply, double distance) =>
-        reply.Bulk(Encoding.ASCII.GetBytes(distance.ToString("F4", CultureInfo.InvariantCulture)));
+    public static void WriteDistance(RespWriter reply, double distance)
+    {
+        Span<byte> text = stackalloc byte[RespDouble.TextBytesMax];
+        Invariant.Check(Utf8.TryWrite(text, CultureInfo.InvariantCulture, $"{new FixedPoint(distance, 4)}", out var length), "no distance on earth has so many digits");
+        reply.Bulk(text[..length]);
+    }
 
     public static void WritePoint(RespWriter reply, GeoPoint point)
     {
