@@ -225,6 +225,9 @@ internal static class CommandLimits
     /// <summary>A write that costs more is never applied by the thread that serves the clients.</summary>
     public const long PromptCostMax = 1L * MiB;
 
+    /// <summary>PFCOUNT remembers the estimates of so many HyperLogLogs, each with a copy of up to 12 KB.</summary>
+    public const int RecentEstimatesMax = 128;
+
     /// <summary>The units of the meter that finding the records of one command may take: about 80,000 items of a walk. The command reads the rest itself.</summary>
     public const long WarmWorkMax = 4_000_000;
 

@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using System.Numerics;
+using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics;
 
 namespace KvNode.Commands.Types.Strings.HyperLogLogs;
 
@@ -27,12 +29,25 @@ internal static class HyperLogLog
     private const int CountAt = 8;
     private const ulong CountIsOld = 1UL << 63;
 
+    // Sixteen registers in the dense form.
+    private const int PackedBytes = 12;
+
+    // The values that a register can have.
+    private const int Ranks = 64;
+
     // 1 / (2 ln 2)
     private const double Alpha = 0.721347520444481703680;
 
     /// <summary>One without elements.</summary>
     public static ReadOnlySpan<byte> Empty =>
         [(byte)'H', (byte)'Y', (byte)'L', (byte)'L', Sparse, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x7f, 0xff];
+
+    // The bits of every second group of one, two and four registers, before that group is moved apart.
+    private static Vector128<ulong> Ones => Vector128.Create(0x003F_003F_003F_003FUL);
+
+    private static Vector128<ulong> Twos => Vector128.Create(0x0000_0FFF_0000_0FFFUL);
+
+    private static Vector128<ulong> Fours => Vector128.Create(0x0000_0000_00FF_FFFFUL);
 
     /// <summary>True when a string begins as one does. A sparse one may still be damaged.</summary>
     public static bool IsOne(ReadOnlySpan<byte> value) =>
@@ -68,13 +83,16 @@ internal static class HyperLogLog
             return TryMergeSparse(value[HeaderBytes..], registers);
         }
 
-        for (var (i, at) = (0, HeaderBytes); i < Registers; i += 4, at += 3)
+        var packed = value[HeaderBytes..];
+        foreach (ref var sixteen in MemoryMarshal.Cast<byte, Vector128<byte>>(registers[..Registers]))
         {
-            var four = value[at] | (value[at + 1] << 8) | (value[at + 2] << 16);
-            Raise(ref registers[i], four & 63);
-            Raise(ref registers[i + 1], (four >> 6) & 63);
-            Raise(ref registers[i + 2], (four >> 12) & 63);
-            Raise(ref registers[i + 3], four >> 18);
+            // Each half has eight registers in its lower 48 bits. Three steps move them apart: by fours, by twos, and one by one.
+            var bits = Vector128.Create(BinaryPrimitives.ReadUInt64LittleEndian(packed), BinaryPrimitives.ReadUInt64LittleEndian(packed[4..]) >> 16);
+            bits = (bits & Fours) | ((bits << 8) & (Fours << 32));
+            bits = (bits & Twos) | ((bits << 4) & (Twos << 16));
+            bits = (bits & Ones) | ((bits << 2) & (Ones << 8));
+            sixteen = Vector128.Max(sixteen, bits.AsByte());
+            packed = packed[PackedBytes..];
         }
 
         return true;
@@ -83,24 +101,23 @@ internal static class HyperLogLog
     /// <summary>Writes all registers in the dense form.</summary>
     public static void WriteDense(ReadOnlySpan<byte> registers, Span<byte> value)
     {
-        for (var (i, at) = (0, HeaderBytes); i < Registers; i += 4, at += 3)
+        var packed = value[HeaderBytes..];
+        foreach (var sixteen in MemoryMarshal.Cast<byte, Vector128<ulong>>(registers[..Registers]))
         {
-            var four = registers[i] | (registers[i + 1] << 6) | (registers[i + 2] << 12) | (registers[i + 3] << 18);
-            value[at] = (byte)four;
-            value[at + 1] = (byte)(four >> 8);
-            value[at + 2] = (byte)(four >> 16);
+            var bits = (sixteen & Ones) | ((sixteen & (Ones << 8)) >> 2);
+            bits = (bits & Twos) | ((bits & (Twos << 16)) >> 4);
+            bits = (bits & Fours) | ((bits & (Fours << 32)) >> 8);
+            BinaryPrimitives.WriteUInt64LittleEndian(packed, bits[0]);
+            BinaryPrimitives.WriteUInt64LittleEndian(packed[4..], (bits[0] >> 32) | (bits[1] << 16));
+            packed = packed[PackedBytes..];
         }
     }
 
     /// <summary>Estimates the number of elements, as Otmar Ertl's "New cardinality estimation algorithms for HyperLogLog sketches" says.</summary>
     public static long Count(ReadOnlySpan<byte> registers)
     {
-        Span<int> histogram = stackalloc int[64];
-        histogram.Clear();
-        foreach (var rank in registers)
-        {
-            histogram[rank]++;
-        }
+        Span<int> histogram = stackalloc int[Ranks];
+        CountRanks(registers, histogram);
 
         const double All = Registers;
         var sum = All * Tau((All - histogram[RankMax]) / All);
@@ -111,6 +128,26 @@ internal static class HyperLogLog
 
         sum += All * Sigma(histogram[0] / All);
         return (long)Math.Round(Alpha * All * All / sum, MidpointRounding.AwayFromZero);
+    }
+
+    /// <summary>Most registers have one of a few ranks, and an increment waits for the last one of its counter. So four registers in a row have
+    /// counters of their own.</summary>
+    private static void CountRanks(ReadOnlySpan<byte> registers, Span<int> histogram)
+    {
+        Span<int> counters = stackalloc int[4 * Ranks];
+        counters.Clear();
+        foreach (var four in MemoryMarshal.Cast<byte, int>(registers))
+        {
+            counters[four & (Ranks - 1)]++;
+            counters[Ranks + ((four >> 8) & (Ranks - 1))]++;
+            counters[(2 * Ranks) + ((four >> 16) & (Ranks - 1))]++;
+            counters[(3 * Ranks) + ((four >> 24) & (Ranks - 1))]++;
+        }
+
+        for (var rank = 0; rank < Ranks; rank++)
+        {
+            histogram[rank] = counters[rank] + counters[Ranks + rank] + counters[(2 * Ranks) + rank] + counters[(3 * Ranks) + rank];
+        }
     }
 
     // The opcodes are read here by hand: this takes most of the time of a short PFADD.
@@ -136,7 +173,7 @@ internal static class HyperLogLog
 
                 for (var rank = ((opcode >> 2) & 31) + 1; register < end; register++)
                 {
-                    Raise(ref registers[register], rank);
+                    registers[register] = Math.Max(registers[register], (byte)rank);
                 }
             }
             else if (at < opcodes.Length)
@@ -151,8 +188,6 @@ internal static class HyperLogLog
 
         return register == Registers && at == opcodes.Length;
     }
-
-    private static void Raise(ref byte register, int rank) => register = Math.Max(register, (byte)rank);
 
     private static double Sigma(double x)
     {

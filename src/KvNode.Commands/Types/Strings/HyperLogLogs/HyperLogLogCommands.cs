@@ -41,7 +41,7 @@ internal static class HyperLogLogCommands
             {
                 CopiesValue = true,
 
-                // To write the registers takes longest: up to half a millisecond.
+                // To write the registers of a sparse result takes longest: up to half a millisecond.
                 Work = static (args, _) => (args.Count + 7L) * HyperLogLog.DenseBytes,
                 GrownLength = static (_, length) => Math.Max(length, HyperLogLog.DenseBytes),
             },
@@ -96,8 +96,11 @@ internal static class HyperLogLogCommands
     /// <summary>It stores nothing. Redis keeps the number in the value, which makes a write of this read.</summary>
     private static void Count(ref ReadContext cx)
     {
-        if (cx.Args.Count == 2 && cx.Db.TryGet(cx.Args[1], out var text, out _) && BytesOf(cx.Db, text) is var value && HyperLogLog.IsOne(value)
-            && HyperLogLog.TryGetCount(value, out var count))
+        var value = cx.Args.Count == 2 && cx.Db.TryGet(cx.Args[1], out var text, out _) ? BytesOf(cx.Db, text) : default;
+
+        // No charge may depend on what a node remembers.
+        var mayRemember = value.Length is > 0 and <= HyperLogLog.DenseBytes && cx.Db is not WriteView && !cx.Db.Meter.IsOn;
+        if (HyperLogLog.IsOne(value) && (HyperLogLog.TryGetCount(value, out var count) || (mayRemember && RecentEstimates.OfNode.TryGet(cx.Args[1], value, out count))))
         {
             cx.Hits++;
             cx.Reply.Integer(count);
@@ -111,7 +114,12 @@ internal static class HyperLogLogCommands
         {
             cx.Hits += found.Keys;
             cx.Misses += cx.Args.Count - 1 - found.Keys;
-            cx.Reply.Integer(HyperLogLog.Count(merged));
+            count = HyperLogLog.Count(merged);
+            cx.Reply.Integer(count);
+            if (mayRemember)
+            {
+                RecentEstimates.OfNode.Keep(cx.Args[1], value, count);
+            }
         }
 
         BufferPool.Return(registers);
@@ -143,14 +151,7 @@ internal static class HyperLogLogCommands
                 editor.MakeDense();
             }
 
-            for (var i = 0; i < registers.Length; i++)
-            {
-                if (registers[i] > 0)
-                {
-                    _ = editor.Raise(i, registers[i]);
-                }
-            }
-
+            editor.RaiseAll(registers);
             cx.Db.SetString(cx.Args[1], editor.Value, expireAtMs);
         }
     }

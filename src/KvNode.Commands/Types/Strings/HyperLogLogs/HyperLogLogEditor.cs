@@ -30,7 +30,7 @@ internal ref struct HyperLogLogEditor
     {
         _buffer = BufferPool.Rent<byte>(Math.Max(value.Length, HyperLogLog.DenseBytes) + SplitBytesMax);
         _registers = BufferPool.Rent<byte>(HyperLogLog.Registers);
-        _registers.AsSpan().Clear();
+        _registers.AsSpan(0, HyperLogLog.IsSparse(value) ? HyperLogLog.Registers : 0).Clear();
         value.CopyTo(_buffer);
         _length = value.Length;
         _resumeAt = HyperLogLog.HeaderBytes;
@@ -75,6 +75,21 @@ internal ref struct HyperLogLogEditor
         }
 
         return true;
+    }
+
+    /// <summary>Gives all registers these ranks, of which none is lower than the present one.</summary>
+    public void RaiseAll(ReadOnlySpan<byte> ranks)
+    {
+        for (var register = 0; IsSparse && ranks[register..].IndexOfAnyExcept((byte)0) is >= 0 and var zeros; register++)
+        {
+            register += zeros;
+            _ = Raise(register, ranks[register]);
+        }
+
+        if (!IsSparse)
+        {
+            HyperLogLog.WriteDense(ranks, _buffer);
+        }
     }
 
     public void MakeDense()
