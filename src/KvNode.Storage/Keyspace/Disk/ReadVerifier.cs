@@ -13,6 +13,9 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     /// GETBIT would otherwise read all of it each time.</summary>
     public const int ShortBytesMax = 4096;
 
+    // So is a full chunk of a string, which has a page of its own too. BITCOUNT would otherwise spend most of its time on checksums.
+    private const int RememberedBytesMin = StringChunks.Bytes + RecordChecksum.Bytes;
+
     private readonly VerifiedSet _longRecords = new();
     private RecordName? _mendable;
     private bool _suspectsIndex;
@@ -56,7 +59,7 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsSound(DiskReader reader, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record) =>
-        record.Length > ShortBytesMax ? IsLongSound(key, record) : RecordChecksum.Matches(key, record) || ExpiryRecord.IsSoundWithoutChecksum(reader, table, key, record);
+        record.Length >= RememberedBytesMin ? IsLongSound(key, record) : RecordChecksum.Matches(key, record) || ExpiryRecord.IsSoundWithoutChecksum(reader, table, key, record);
 
     /// <summary>Each long record and each chain of links is verified again by its next reader, because it may have rotted since.</summary>
     public void Forget()

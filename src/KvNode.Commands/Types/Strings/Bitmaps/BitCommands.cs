@@ -11,6 +11,9 @@ namespace KvNode.Commands.Types.Strings.Bitmaps;
 /// <summary>Strings as rows of bits.</summary>
 internal static class BitCommands
 {
+    // Vectors count and search so many bytes, and verify them, in the time that an estimate allows for one.
+    private const int BytesPerCost = 8;
+
     public static CommandSpec[] Table { get; } =
     [
         new WriteCommand("SETBIT", 4, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "bitmap",
@@ -42,7 +45,7 @@ internal static class BitCommands
             Cost = new()
             {
                 Parts = static (args, ref parts) => FindRange(args, 2, ref parts),
-                Work = static (args, view) => BytesOfRange(args, 2, view),
+                Work = static (args, view) => CostOfRange(args, 2, view),
             },
             Level1 = new() { Work = StoredStrings.LengthOf },
         },
@@ -55,7 +58,7 @@ internal static class BitCommands
             Cost = new()
             {
                 Parts = static (args, ref parts) => FindRange(args, 3, ref parts),
-                Work = static (args, view) => BytesOfRange(args, 3, view),
+                Work = static (args, view) => CostOfRange(args, 3, view),
             },
             Level1 = new() { Work = StoredStrings.LengthOf },
         },
@@ -79,7 +82,8 @@ internal static class BitCommands
         parts.Add(range.Offset, range.Bytes);
     }
 
-    private static long BytesOfRange(CommandArgs args, int startAt, KeyspaceView view) => RangeOf(args, startAt, (int)StoredStrings.LengthOf(args, view)).Bytes;
+    private static long CostOfRange(CommandArgs args, int startAt, KeyspaceView view) =>
+        RangeOf(args, startAt, (int)StoredStrings.LengthOf(args, view)).Bytes / BytesPerCost;
 
     /// <summary>The range of a command whose arguments may be wrong.</summary>
     private static BitRange RangeOf(CommandArgs args, int startAt, int length) => BitRange.Of(

@@ -1,4 +1,6 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics;
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -200,15 +202,15 @@ internal static class BitOperation
 
     private static void NoteRepeated(Span<byte> repeated, ReadOnlySpan<byte> seen, ReadOnlySpan<byte> source)
     {
-        var words = MemoryMarshal.Cast<byte, ulong>(repeated[..source.Length]);
-        var seenWords = MemoryMarshal.Cast<byte, ulong>(seen);
-        var sourceWords = MemoryMarshal.Cast<byte, ulong>(source);
-        for (var i = 0; i < words.Length; i++)
+        var vectors = MemoryMarshal.Cast<byte, Vector128<byte>>(repeated[..source.Length]);
+        var seenVectors = MemoryMarshal.Cast<byte, Vector128<byte>>(seen);
+        var sourceVectors = MemoryMarshal.Cast<byte, Vector128<byte>>(source);
+        for (var i = 0; i < vectors.Length; i++)
         {
-            words[i] |= seenWords[i] & sourceWords[i];
+            vectors[i] |= seenVectors[i] & sourceVectors[i];
         }
 
-        for (var i = words.Length * sizeof(ulong); i < source.Length; i++)
+        for (var i = vectors.Length * Vector128<byte>.Count; i < source.Length; i++)
         {
             repeated[i] |= (byte)(seen[i] & source[i]);
         }
@@ -239,20 +241,21 @@ internal static class BitOperation
 
     private static void Combine(Kind kind, Span<byte> result, ReadOnlySpan<byte> source)
     {
-        var words = MemoryMarshal.Cast<byte, ulong>(result[..source.Length]);
-        var others = MemoryMarshal.Cast<byte, ulong>(source);
-        for (var i = 0; i < words.Length; i++)
+        var vectors = MemoryMarshal.Cast<byte, Vector128<byte>>(result[..source.Length]);
+        var others = MemoryMarshal.Cast<byte, Vector128<byte>>(source);
+        for (var i = 0; i < vectors.Length; i++)
         {
-            words[i] = Combine(kind, words[i], others[i]);
+            vectors[i] = Combine(kind, vectors[i], others[i]);
         }
 
-        for (var i = words.Length * sizeof(ulong); i < source.Length; i++)
+        for (var i = vectors.Length * Vector128<byte>.Count; i < source.Length; i++)
         {
-            result[i] = (byte)Combine(kind, result[i], source[i]);
+            result[i] = Combine(kind, Vector128.CreateScalar(result[i]), Vector128.CreateScalar(source[i])).ToScalar();
         }
     }
 
-    private static ulong Combine(Kind kind, ulong a, ulong b) => kind switch
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static Vector128<byte> Combine(Kind kind, Vector128<byte> a, Vector128<byte> b) => kind switch
     {
         Kind.And => a & b,
         Kind.Or => a | b,
@@ -262,12 +265,12 @@ internal static class BitOperation
 
     private static void Invert(Span<byte> result)
     {
-        foreach (ref var word in MemoryMarshal.Cast<byte, ulong>(result))
+        foreach (ref var vector in MemoryMarshal.Cast<byte, Vector128<byte>>(result))
         {
-            word = ~word;
+            vector = ~vector;
         }
 
-        foreach (ref var single in result[^(result.Length % sizeof(ulong))..])
+        foreach (ref var single in result[^(result.Length % Vector128<byte>.Count)..])
         {
             single = (byte)~single;
         }

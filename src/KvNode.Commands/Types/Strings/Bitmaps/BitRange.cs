@@ -1,5 +1,7 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Strings.Bitmaps;
@@ -76,9 +78,21 @@ internal readonly record struct BitRange(long First, long Last)
         return found <= Last ? found : -1;
     }
 
+    /// <summary>The method of Harley and Seal: adders keep a count for each bit of a vector, so only the carries of eight vectors need counting.</summary>
     private static long Count(ReadOnlySpan<byte> bytes)
     {
-        var count = 0L;
+        const int BlockBytes = 8 * 16;
+        Vector128<ulong> ones = default, twos = default, fours = default;
+        var eights = 0L;
+        for (; bytes.Length >= BlockBytes; bytes = bytes[BlockBytes..])
+        {
+            var block = MemoryMarshal.Cast<byte, Vector128<ulong>>(bytes[..BlockBytes]);
+            var front = Add(ref twos, Add(ref ones, block[0], block[1]), Add(ref ones, block[2], block[3]));
+            var back = Add(ref twos, Add(ref ones, block[4], block[5]), Add(ref ones, block[6], block[7]));
+            eights += Count(Add(ref fours, front, back));
+        }
+
+        var count = (8 * eights) + (4 * Count(fours)) + (2 * Count(twos)) + Count(ones);
         var words = MemoryMarshal.Cast<byte, ulong>(bytes);
         foreach (var word in words)
         {
@@ -91,6 +105,20 @@ internal readonly record struct BitRange(long First, long Last)
         }
 
         return count;
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static int Count(Vector128<ulong> bits) => BitOperations.PopCount(bits[0]) + BitOperations.PopCount(bits[1]);
+
+    /// <summary>Adds two bits to each bit of a sum.</summary>
+    /// <returns>The carries.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static Vector128<ulong> Add(ref Vector128<ulong> sum, Vector128<ulong> left, Vector128<ulong> right)
+    {
+        var odd = left ^ right;
+        var carries = (left & right) | (odd & sum);
+        sum ^= odd;
+        return carries;
     }
 
     /// <summary>The offset of the first byte in a range that has another value; -1 for none.</summary>
