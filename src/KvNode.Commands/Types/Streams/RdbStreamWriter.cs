@@ -188,9 +188,10 @@ internal static class RdbStreamWriter
 
         RdbWriter.WriteLength(to, group.PendingCount);
         using var pending = stream.ScanPending(group, default, StreamId.Last);
+        using var deliveries = new DeliveryReader();
         while (pending.MoveNext())
         {
-            _ = stream.TryGetPending(group, pending.Id, out var delivery);
+            var delivery = deliveries.Read(stream, group, pending);
             WritePlainId(to, pending.Id);
             WriteTime(to, stream, delivery.TimeMs);
             RdbWriter.WriteLength(to, delivery.Count);

@@ -226,9 +226,10 @@ internal static class StreamInfoCommands
     {
         var start = reply.Length;
         var written = 0L;
+        using var deliveries = new DeliveryReader();
         for (; written < count && pending.MoveNext(); written++)
         {
-            _ = stream.TryGetPending(group, pending.Id, out var delivery);
+            var delivery = deliveries.Read(stream, group, pending);
             reply.ArrayHeader(withConsumer ? 4 : 3);
             StreamIds.Write(reply, pending.Id);
             if (withConsumer)

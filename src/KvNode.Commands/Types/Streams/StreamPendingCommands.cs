@@ -162,9 +162,10 @@ internal static class StreamPendingCommands
         var listed = 0L;
         using var pending = request.ConsumerAt > 0
             ? stream.ScanPending(group, consumer, request.First, request.Last) : stream.ScanPending(group, request.First, request.Last);
+        using var deliveries = new DeliveryReader();
         while (listed < request.Count && pending.MoveNext())
         {
-            _ = stream.TryGetPending(group, pending.Id, out var delivery);
+            var delivery = deliveries.Read(stream, group, pending);
             if (request.IdleMsMin != 0 && !delivery.IsReleased && nowMs - delivery.TimeMs < request.IdleMsMin)
             {
                 continue;

@@ -158,10 +158,10 @@ internal static class StreamRewrite
             {
                 sink.AddConsumer(key, groups.Name, consumers.Name);
                 using var pending = stream.ScanPending(group, stream.ConsumerAt(group, consumers.Number), default, StreamId.Last);
+                using var deliveries = new DeliveryReader();
                 while (pending.MoveNext())
                 {
-                    _ = stream.TryGetPending(group, pending.Id, out var delivery);
-                    sink.SetPending(key, groups.Name, consumers.Name, pending.Id, delivery);
+                    sink.SetPending(key, groups.Name, consumers.Name, pending.Id, deliveries.Read(stream, group, pending));
                 }
             }
 

@@ -51,6 +51,8 @@ internal ref partial struct StreamValue : ICollectionValue
     [UnscopedRef]
     public ref Collection Items => ref _items;
 
+    public readonly WorkMeter Meter => _items.Meter;
+
     /// <summary>Number of entries.</summary>
     public long Length
     {
