@@ -29,19 +29,34 @@ internal sealed class CallTimes
     /// <summary>Microseconds that so many percent of the calls did not exceed.</summary>
     public double Percentile(double percent)
     {
+        var microseconds = 0.0;
+        _ = TryFindPercentiles([percent], new Span<double>(ref microseconds));
+        return microseconds;
+    }
+
+    /// <summary>The same for several percentiles. It passes the buckets twice if they ascend.</summary>
+    /// <returns>False: there are no calls.</returns>
+    public bool TryFindPercentiles(ReadOnlySpan<double> percents, Span<double> microseconds)
+    {
         var total = Total();
-        var wanted = Math.Ceiling(total * percent / 100);
-        var calls = 0L;
-        for (var i = 0; i < _buckets.Length; i++)
+        var (next, calls) = (0, 0L);
+        for (var i = 0; i < percents.Length; i++)
         {
-            calls += Volatile.Read(ref _buckets[i]);
-            if (calls > 0 && calls >= wanted)
+            if (i > 0 && percents[i] < percents[i - 1])
             {
-                return EndOf(i) / 1000.0;
+                (next, calls) = (0, 0);
             }
+
+            var wanted = Math.Max(1, (long)Math.Ceiling(total * percents[i] / 100));
+            while (calls < wanted && next < _buckets.Length)
+            {
+                calls += Volatile.Read(ref _buckets[next++]);
+            }
+
+            microseconds[i] = calls < wanted ? 0 : EndOf(next - 1) / 1000.0;
         }
 
-        return 0;
+        return total > 0;
     }
 
     /// <summary>Adds the calls to their power of two in microseconds: element i gets those that took at most 2^i, and more than half of that.</summary>

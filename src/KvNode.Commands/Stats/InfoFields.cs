@@ -23,7 +23,7 @@ internal readonly struct InfoFields(StringBuilder text)
             unit++;
         }
 
-        return string.Create(CultureInfo.InvariantCulture, $"{value:F2}{units[unit]}");
+        return string.Create(CultureInfo.InvariantCulture, $"{new FixedPoint(value, 2)}{units[unit]}");
     }
 
     /// <summary>Text from outside as a value in a list of <c>name=value,...</c>, to which it must add no member.</summary>
@@ -32,8 +32,9 @@ internal readonly struct InfoFields(StringBuilder text)
     /// <summary>One field is one line. So all characters at which some client splits lines become blanks.</summary>
     public void Add(string name, string value)
     {
-        _ = text.Append(name).Append(':');
-        foreach (var letter in value)
+        var plain = value.AsSpan().IndexOfAnyExceptInRange(' ', '~') is >= 0 and var other ? other : value.Length;
+        _ = text.Append(name).Append(':').Append(value, 0, plain);
+        foreach (var letter in value.AsSpan(plain))
         {
             _ = text.Append(char.IsControl(letter) || letter is '\u2028' or '\u2029' ? ' ' : letter);
         }
@@ -48,7 +49,7 @@ internal readonly struct InfoFields(StringBuilder text)
         text.Append(CultureInfo.InvariantCulture, $"{name}:{value}\r\n");
 
     public void Add(string name, double value) =>
-        text.Append(CultureInfo.InvariantCulture, $"{name}:{value:F2}\r\n");
+        text.Append(CultureInfo.InvariantCulture, $"{name}:{new FixedPoint(value, 2)}\r\n");
 
     /// <param name="fields">With blanks between them.</param>
     public void AddConstants(string fields) => text.Append(fields).Replace(" ", "\r\n", text.Length - fields.Length, fields.Length).Append("\r\n");

@@ -62,6 +62,10 @@ public sealed class DiagnosticsTests
 
         Assert.InRange(times.Percentile(50), 500, 535);
         Assert.InRange(times.Percentile(99), 990, 1060);
+        double[] percents = [0, 50, 50, 99.9, 10, 100];
+        var found = new double[percents.Length];
+        Assert.True(times.TryFindPercentiles(percents, found));
+        Assert.Equal(percents.Select(times.Percentile), found);
         var powers = new long[CallTimes.Powers];
         times.AddByPowers(powers);
         Assert.Equal([1, 1, 2, 4], powers[..4]);

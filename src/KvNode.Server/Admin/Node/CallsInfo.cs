@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Text;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
@@ -42,22 +43,31 @@ internal static class CallsInfo
     public static void Latencies(InfoFields to, IFeatureHost node)
     {
         var settings = node.Stats.Settings;
-        var percents = settings.LatencyPercentiles.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        var names = settings.LatencyPercentiles.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        var percents = Array.ConvertAll(names, static name => double.Parse(name, CultureInfo.InvariantCulture));
+        var (microseconds, line) = (new double[names.Length], new StringBuilder());
         foreach (var row in settings.TracksLatency ? CommandTable.Default.All : [])
         {
-            if (row.Stats.Times is { } times && times.Percentile(50) > 0)
+            if (row.Stats.Times is not { } times || !times.TryFindPercentiles(percents, microseconds))
             {
-                to.Add($"latency_percentiles_usec_{row.DisplayName}", string.Join(',', percents.Select(percent =>
-                    string.Create(CultureInfo.InvariantCulture, $"p{percent}={times.Percentile(double.Parse(percent, CultureInfo.InvariantCulture)):F3}"))));
+                continue;
             }
+
+            _ = line.Clear();
+            for (var i = 0; i < names.Length; i++)
+            {
+                _ = line.Append(CultureInfo.InvariantCulture, $"{(i == 0 ? "" : ",")}p{names[i]}={new FixedPoint(microseconds[i], 3)}");
+            }
+
+            to.Add($"latency_percentiles_usec_{row.DisplayName}", line.ToString());
         }
     }
 
     private static void OneCommand(InfoFields to, CommandSpec row)
     {
         var calls = row.Stats.Calls.Value;
-        var rejected = Interlocked.Read(ref row.Stats.Rejected);
-        var failed = Interlocked.Read(ref row.Stats.Failed);
+        var rejected = Volatile.Read(ref row.Stats.Rejected);
+        var failed = Volatile.Read(ref row.Stats.Failed);
         if (calls == 0 && rejected == 0 && failed == 0)
         {
             return;
@@ -65,7 +75,7 @@ internal static class CallsInfo
 
         var microseconds = Interlocked.Read(ref row.Stats.Ticks) * 1_000_000.0 / Stopwatch.Frequency;
         var each = microseconds / Math.Max(1, calls);
-        var times = string.Create(CultureInfo.InvariantCulture, $"usec={microseconds:F0},usec_per_call={each:F2}");
+        var times = string.Create(CultureInfo.InvariantCulture, $"usec={new FixedPoint(microseconds, 0)},usec_per_call={new FixedPoint(each, 2)}");
         to.Add($"cmdstat_{row.DisplayName}", $"calls={calls},{times},rejected_calls={rejected},failed_calls={failed}");
     }
 }
