@@ -87,6 +87,31 @@ public sealed class WalReadTests
         }
     }
 
+    /// <summary>The pool overwrites each window that it gets back, so a payload that pointed into one would be wrong.</summary>
+    [Fact]
+    public void LargeFramesAreReadThroughPooledMemory()
+    {
+        int[] lengths = [200_000, 100, 1_000_000, 300_000, 1_000_000];
+        LongBufferPool.OfNode.Poisons = true;
+        var (_, log) = NewLog(segmentBytes: 4 << 20);
+        using (log)
+        {
+            log.Append([Entry(1, 1)]);
+            for (var i = 0; i < lengths.Length; i++)
+            {
+                Append(log, (ulong)i + 2, 1, lengths[i]);
+            }
+
+            var entries = log.ReadEntries(2, ulong.MaxValue, long.MaxValue);
+            var buffer = new byte[lengths.Sum() + 1000];
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            entries.AddRange(log.ReadEntries(2, ulong.MaxValue, long.MaxValue, buffer));
+            Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100_000);
+            Assert.Equal(2 * lengths.Length, entries.Count);
+            entries.ForEach(AssertIsTrue);
+        }
+    }
+
     [Fact]
     public void AReadDoesNotScanTheSegment()
     {

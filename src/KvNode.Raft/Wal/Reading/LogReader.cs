@@ -11,8 +11,6 @@ namespace KvNode.Raft.Wal;
 /// <param name="firstSegment">The oldest segment not given up; called under the gate.</param>
 internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, Func<ulong> firstSegment)
 {
-    private const int WindowBytes = 128 << 10;
-
     /// <summary>See <see cref="WriteAheadLog.ReadEntries"/>.</summary>
     public List<LogEntry> Read(ulong first, ulong last, long bytesMax, Memory<byte> buffer = default)
     {
@@ -31,20 +29,13 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
         }
 
         var budget = bytesMax;
-        var window = ArrayPool<byte>.Shared.Rent(WindowBytes);
-        try
+        using var window = new Window();
+        foreach (var piece in pieces)
         {
-            foreach (var piece in pieces)
+            if (!TryRead(piece, first, ref budget, ref buffer, window, entries))
             {
-                if (!TryRead(piece, first, ref budget, ref buffer, window, entries))
-                {
-                    break;
-                }
+                break;
             }
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(window);
         }
 
         DropVoided(entries, generation);
@@ -52,7 +43,7 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
     }
 
     /// <summary>False: enough, or the rest has been given up.</summary>
-    private bool TryRead(LogPiece piece, ulong first, ref long budget, ref Memory<byte> buffer, byte[] window, List<LogEntry> entries)
+    private bool TryRead(LogPiece piece, ulong first, ref long budget, ref Memory<byte> buffer, Window window, List<LogEntry> entries)
     {
         IDiskFile file;
         try
@@ -66,7 +57,7 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
 
         using (file)
         {
-            var reader = new PieceReader(file, logId, piece, window);
+            var reader = new PieceReader(file, logId, piece, window.Bytes);
             var marked = piece.Start.Offset;
             while (true)
             {
@@ -83,7 +74,7 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
                 switch (status)
                 {
                     case PieceStatus.NeedsRefill:
-                        reader.Refill();
+                        reader.Refill(window.Fit(reader.BytesNeeded));
                         break;
                     case PieceStatus.Done:
                         return true;
@@ -97,6 +88,12 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
                         }
 
                         entries.Add(new LogEntry(record.Id, record.EntryKind, Copy(record.Payload.Span, ref buffer)));
+                        if (budget < LogEntry.OverheadBytes)
+                        {
+                            // No entry fits any more, so the next frame need not be read.
+                            return false;
+                        }
+
                         break;
                     default:
                         // A segment that was given up is filled with zeros while it is still open here.
@@ -149,4 +146,31 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
     {
         Segment = piece.Start.Segment,
     };
+
+    /// <summary>The pooled memory into which one read takes its frames. No payload may point into it after <see cref="Fit"/> or the end of the
+    /// read, because another thread may then have it. So the read copies each payload before it asks for the next record.</summary>
+    private sealed class Window : IDisposable
+    {
+        private const int BytesMin = 128 << 10;
+
+        // The node's pool would never become idle if each read of small frames used it.
+        private ArrayPool<byte> _pool = ArrayPool<byte>.Shared;
+
+        public byte[] Bytes { get; private set; } = ArrayPool<byte>.Shared.Rent(BytesMin);
+
+        /// <summary>Exchanges the memory if it is too short for a frame. The content is then lost.</summary>
+        public byte[] Fit(int frameBytes)
+        {
+            if (frameBytes > Bytes.Length)
+            {
+                var longer = LongBufferPool.OfNode.Rent(frameBytes);
+                _pool.Return(Bytes);
+                (_pool, Bytes) = (LongBufferPool.OfNode, longer);
+            }
+
+            return Bytes;
+        }
+
+        public void Dispose() => _pool.Return(Bytes);
+    }
 }

@@ -5,7 +5,7 @@ internal enum PieceStatus
     /// <summary>The next entry.</summary>
     Entry,
 
-    /// <summary>More must be read: give up the payloads seen so far, then <see cref="PieceReader.Refill"/>.</summary>
+    /// <summary>More must be read: give up the payloads seen so far, then <see cref="PieceReader.Refill()"/>.</summary>
     NeedsRefill,
 
     /// <summary>There are no more.</summary>
@@ -33,7 +33,10 @@ internal sealed class PieceReader(IDiskFile file, ulong logId, LogPiece piece, b
     /// <summary>The position of the last entry's frame.</summary>
     public long FrameOffset => (long)_reader.Header.Place * WalFormat.SectorBytes;
 
-    /// <param name="record">Valid until <see cref="Refill"/>.</param>
+    /// <inheritdoc cref="SegmentReader.BytesNeeded"/>
+    public int BytesNeeded => _reader.BytesNeeded;
+
+    /// <param name="record">Valid until <see cref="Refill()"/>.</param>
     public PieceStatus Next(out WalRecord record)
     {
         record = default;
@@ -75,4 +78,7 @@ internal sealed class PieceReader(IDiskFile file, ulong logId, LogPiece piece, b
     }
 
     public void Refill() => _reader.Refill();
+
+    /// <inheritdoc cref="SegmentReader.Refill(byte[])"/>
+    public void Refill(byte[] window) => _reader.Refill(window);
 }

@@ -9,7 +9,7 @@ internal enum FrameStatus
     Sound,
 
     /// <summary>
-    /// Not all of it is in memory: give up the payloads seen so far, then <see cref="SegmentReader.Refill"/>.
+    /// Not all of it is in memory: give up the payloads seen so far, then <see cref="SegmentReader.Refill()"/>.
     /// </summary>
     NeedsRefill,
 
@@ -61,11 +61,16 @@ internal sealed class SegmentReader(IDiskFile file, in SegmentHeader header, byt
     /// <summary>The frame read last.</summary>
     public FrameHeader Header { get; private set; }
 
-    /// <summary>Its records, without the end mark. Valid until <see cref="Refill"/>.</summary>
+    /// <summary>Its records, without the end mark. Valid until <see cref="Refill()"/>.</summary>
     public ReadOnlyMemory<byte> Payload { get; private set; }
 
     /// <summary>Why the last frame was not sound, for people.</summary>
     public string Reason { get; private set; } = "";
+
+    /// <summary>The length of the next frame if the window has its header, and else that of a sector.</summary>
+    public int BytesNeeded => WindowFrom(Offset) is { Length: >= WalFormat.SectorBytes } available && FrameHeader.TryDecode(available.Span, out var next, out _)
+        ? FrameLayout.For(next.PayloadBytes).Bytes
+        : WalFormat.SectorBytes;
 
     /// <summary>Reads the frame at <see cref="Offset"/> and, when it is sound, moves on behind it.</summary>
     public FrameStatus ReadFrame()
@@ -126,21 +131,13 @@ internal sealed class SegmentReader(IDiskFile file, in SegmentHeader header, byt
     }
 
     /// <summary>Brings the next frame (whole) into memory. Payloads handed out before are overwritten.</summary>
-    public void Refill()
+    public void Refill() => Refill(BytesNeeded is var needed && needed > _window.Length ? LargeArrays.Make(needed) : _window);
+
+    /// <summary>The same into the caller's memory, which replaces the window. The reader does not touch the old window again.</summary>
+    /// <param name="window">Of at least <see cref="BytesNeeded"/>, in whole sectors.</param>
+    public void Refill(byte[] window)
     {
-        var needed = WalFormat.SectorBytes;
-        var available = WindowFrom(Offset);
-        if (available.Length >= WalFormat.SectorBytes
-            && FrameHeader.TryDecode(available.Span, out var header, out _))
-        {
-            needed = FrameLayout.For(header.PayloadBytes).Bytes;
-        }
-
-        if (needed > _window.Length)
-        {
-            _window = LargeArrays.Make(needed);
-        }
-
+        _window = window;
         Fill();
     }
 
