@@ -159,7 +159,7 @@ internal sealed partial class DiskWriter : IDisposable
             return existed;
         }
 
-        if (!Cursor(table).SeekExact(key))
+        if (!Cursor(table).MoveTo(key))
         {
             return false;
         }

@@ -50,6 +50,9 @@ internal sealed class TableCursor
         return true;
     }
 
+    /// <summary>As <see cref="SeekExact"/>. The flush reads a record before it deletes it, and that search has verified the place already.</summary>
+    public bool MoveTo(ReadOnlySpan<byte> physical) => Records.HasFound(physical) || SeekExact(physical);
+
     public bool SeekAtOrAfter(ReadOnlySpan<byte> physical)
     {
         Verifier?.VerifyPlace(physical);
