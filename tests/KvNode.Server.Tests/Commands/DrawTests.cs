@@ -113,10 +113,36 @@ public sealed class DrawTests : IDisposable
             _ = _runner.Run($"{remove} k {names[round * 31]}");
             var drawn = Read(command);
             _seed--;
-            Assert.Equal(Read(command, ClusterLevel.OfThisProgram, out var walked, hasBudget: true), drawn);
+            Assert.Equal(Read(command, ClusterLevel.Sixth, out var walked, hasBudget: true), drawn);
             _seed--;
             _ = Read(command, ClusterLevel.OfThisProgram, out var steps);
             Assert.InRange(steps, 0, round < 29 ? members : walked / 4);
+        }
+    }
+
+    /// <summary>The first pop counts the set, and has the same price as the second one.</summary>
+    [Theory]
+    [InlineData(ClusterLevel.Sixth, 9000, 11_000)]
+    [InlineData(ClusterLevel.Seventh, 100, 3000)]
+    public void FromLevel7OnAPopOfManyPassesOnlySomeMembers(int level, int stepsMin, int stepsMax)
+    {
+        _ = Fill(_runner, 'S', 10_000);
+        _runner.Store.Write(db =>
+        {
+            var (first, second) = (PopAndUndo(db), PopAndUndo(db));
+            Assert.Equal(first.Work, second.Work);
+            Assert.InRange(second.Steps, stepsMin, stepsMax);
+        });
+
+        (long Work, long Steps) PopAndUndo(WriteView db)
+        {
+            var (mark, before) = (db.Mark(), db.Layers.Steps);
+            db.Meter.Start(int.MaxValue);
+            Pop(db, "SPOP k 100", level);
+            db.Meter.Stop();
+            var cost = (db.Meter.Work, db.Layers.Steps - before);
+            db.UndoTo(mark);
+            return cost;
         }
     }
 
@@ -254,11 +280,11 @@ public sealed class DrawTests : IDisposable
         return names;
     }
 
-    private void Pop(WriteView db, string line)
+    private void Pop(WriteView db, string line, int level = ClusterLevel.Second)
     {
         using var reply = new RespWriter();
         var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
-        var cx = new WriteContext(new CommandArgs(raw, ranges), db, reply) { Channels = new Channels(), State = _state, Level = ClusterLevel.Second };
+        var cx = new WriteContext(new CommandArgs(raw, ranges), db, reply) { Channels = new Channels(), State = _state, Level = level };
         _ = CommandTable.Default.TryFindRow(cx.Args, out var command);
         ((WriteCommand)command!).Run(ref cx);
     }

@@ -102,10 +102,10 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         {
             var most = Math.Min(count.Value, order.Count);
             MemberReply.WriteHeader(reply, most, hasValues);
-            return Write(most, cx.Seed, reply, writeValue, stored);
+            return Write(most, cx.Seed, cx.Level, reply, writeValue, stored);
         }
 
-        var drawn = Draw(count ?? 1, cx.Seed, reply, cx.Db.Meter, stored);
+        var drawn = Draw(count ?? 1, cx.Seed, cx.Level, reply, cx.Db.Meter, stored);
         if (count is null)
         {
             WriteOne(reply, drawn);
@@ -141,7 +141,7 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
     /// <param name="reply">For as many repeated items as it could not hold, the call fails as the reply would.</param>
     /// <param name="stored">From <see cref="ItemOrder.WithDueMembers"/>.</param>
     /// <returns>The items in random order; in the collection's order if all were wanted.</returns>
-    public MemberList Draw(long wanted, ulong seed, RespWriter reply, WorkMeter meter, ItemOrder? stored = null)
+    public MemberList Draw(long wanted, ulong seed, int level, RespWriter reply, WorkMeter meter, ItemOrder? stored = null)
     {
         var drawn = new MemberList(ProtocolLimits.ReplyBytesMax, meter);
         if (order.Count == 0)
@@ -158,7 +158,7 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         var draws = wanted < 0 ? -wanted : Math.Min(wanted, order.Count);
         meter.Hold(draws * sizeof(long));
         meter.Compute(MemberList.StepsToOrder((int)Math.Min(draws, int.MaxValue), draws, bytes: 0));
-        using var items = (stored ?? order).Visit(draws);
+        using var items = (stored ?? order).Visit(draws, mayCharge: level >= ClusterLevel.Seventh);
         var ranks = stored is { } all ? LiveRanks(all, draws, areDifferent: wanted > 0, random.Next())
             : wanted < 0 || draws == 1 ? AnyRanks(order.Count, draws, random.Next()) : DifferentRanks(order.Count, draws, random.Next());
         foreach (var rank in ranks)
@@ -215,9 +215,9 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
 
     /// <summary>Writes many different items, and passes at most one at a step.</summary>
     /// <param name="wanted">At most as many as there are.</param>
-    private IEnumerator<Pause> Write(long wanted, ulong seed, RespWriter reply, ValueWriter? writeValue, ItemOrder? stored)
+    private IEnumerator<Pause> Write(long wanted, ulong seed, int level, RespWriter reply, ValueWriter? writeValue, ItemOrder? stored)
     {
-        using var items = (stored ?? order).Visit(wanted);
+        using var items = (stored ?? order).Visit(wanted, mayCharge: level >= ClusterLevel.Seventh);
         foreach (var rank in stored is { } all ? LiveRanks(all, wanted, areDifferent: true, seed) : DifferentRanks(order.Count, wanted, seed))
         {
             while (!items.StepTo(rank))

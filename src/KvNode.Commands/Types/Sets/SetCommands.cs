@@ -122,7 +122,7 @@ internal static class SetCommands
         var seed = (ulong)cx.Db.Revision ^ ((ulong)cx.WallMs << 20);
         var drawn = cx.Level < ClusterLevel.Second
             ? DrawsByName.Draw(cx.Db.ItemsOf(cx.Args[1]), set.Count, wanted, seed, cx.Reply)
-            : set.Draws.Draw(wanted, seed, cx.Reply, cx.Db.Meter);
+            : set.Draws.Draw(wanted, seed, cx.Level, cx.Reply, cx.Db.Meter);
         var isMost = cx.Level >= ClusterLevel.Third && drawn.Count == wanted && wanted > Math.Max(set.Count / 2, CommandLimits.PoppedSinglyMax);
         if (!isMost || !set.TryKeepRest(set.Draws.RanksOf(wanted, seed)))
         {

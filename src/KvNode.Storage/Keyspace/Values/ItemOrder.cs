@@ -15,6 +15,9 @@ public readonly struct ItemOrder
     // A draw that nobody pays for uses the counts if it wants fewer than one in so many items.
     private const int FreeGapMin = 8;
 
+    // A jump has the price of half a long stretch, so many jumps over short gaps would take much more of a budget than the walk. PERSISTED.
+    private const int PricedJumpsMax = 1024;
+
     private readonly KeyspaceView _view;
     private readonly ulong _id;
     private readonly InlineItems _inline;
@@ -52,7 +55,9 @@ public readonly struct ItemOrder
     public long TakeUncounted(long rank) => rank <= FewItems || IsSmall ? 0 : PayForCounting();
 
     /// <summary>Opens a walk that stops at so many ranks.</summary>
-    public RankCursor Visit(long stops) => new(this, Jumps(stops) || JumpsForFree(stops), mayCopy: IsUnpriced);
+    /// <param name="mayCharge">From cluster level 7 on: a budget may pay for jumps between nearer stops too, in place of a walk over all items.</param>
+    public RankCursor Visit(long stops, bool mayCharge = false) =>
+        new(this, Jumps(stops) || JumpsForFree(stops) || (mayCharge && JumpsAtAPrice(stops)), mayCopy: IsUnpriced);
 
     /// <summary>About how many items such a walk passes, and how many have to be counted before, as in <see cref="TakeUncounted"/>.</summary>
     public (long Passed, long Uncounted) EstimateVisit(long stops) =>
@@ -272,6 +277,9 @@ public readonly struct ItemOrder
 
     /// <summary>This decides the price of a draw, so it assumes the longest stretches.</summary>
     private bool Jumps(long stops) => !HasDueMembers && _count > DrawnByWalkMax && stops < _count / FewItems;
+
+    private bool JumpsAtAPrice(long stops) =>
+        !HasDueMembers && !IsSmall && stops <= PricedJumpsMax && stops < _count / RankCursor.JumpedItemsMin && Meter.AffordsRanks(_id, _count);
 
     private bool JumpsForFree(long stops) => IsUnpriced && _id != 0 && !HasDueMembers && stops < _count / FreeGapMin && (_count > DrawnByWalkMax || SkipsWalk);
 

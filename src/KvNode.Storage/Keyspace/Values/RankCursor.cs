@@ -4,8 +4,8 @@ namespace KvNode.Storage;
 /// time; dispose before the view, and before the collection changes.</summary>
 public sealed class RankCursor : IDisposable
 {
-    // A seek takes about as long as so many steps.
-    private const int JumpedItemsMin = 2 * ItemRanks.FineStretchItems;
+    /// <summary>A seek takes about as long as so many steps. PERSISTED: it decides what a draw costs.</summary>
+    internal const int JumpedItemsMin = 32;
 
     private readonly ItemOrder _order;
     private readonly bool _mayCopy;
