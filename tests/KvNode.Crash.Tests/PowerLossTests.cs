@@ -10,6 +10,12 @@ public sealed class PowerLossTests : IDisposable
 {
     private const int Writers = 5;
 
+    // The journal has the answers of one more writer, which changes a list in pieces. Each change reaches the blocks, both runs and the tree's ends.
+    private const int ListWriter = Writers;
+    private const string ChangeList = "local step = redis.call('INCR', 'steps') local ids = {} for i = 1, 300 do ids[i] = step .. ':' .. i end "
+        + "redis.call('RPUSH', 'list', unpack(ids)) redis.call('LPOP', 'list', 70) redis.call('LINSERT', 'list', 'AFTER', ids[150], 'middle') "
+        + "redis.call('LREM', 'list', 1, ids[200]) redis.call('RPUSH', 'list', 'last') return step";
+
     private readonly TempDirectory _directory = new("powerloss");
 
     private string Data => _directory.Sub("data");
@@ -46,7 +52,7 @@ public sealed class PowerLossTests : IDisposable
         var image = new CrashImage(journal);
         var place = _directory.Sub("image");
         image.Build(place, journal.Records.Count, LossMode.AllLost, random);
-        OrKeep(place, "the last moment", () => CheckImage(place, "high", load, image.AnswersAt(journal.Records.Count, Writers)));
+        OrKeep(place, "the last moment", () => CheckImage(place, "high", load, image.AnswersAt(journal.Records.Count, Writers + 1)));
     });
 
     /// <summary>Each round writes long heads, and moves one of the round before to records. A round is one script, so an image has all of it or none.</summary>
@@ -151,7 +157,7 @@ public sealed class PowerLossTests : IDisposable
                 var cut = journal.Records.Count * part / 12;
                 var place = _directory.Sub($"image{part}");
                 image.Build(place, cut, LossMode.AllLost, random);
-                var answers = image.AnswersAt(cut, Writers);
+                var answers = image.AnswersAt(cut, Writers + 1);
                 using var node = NodeProcess.Start(Options(place, "high"));
                 return Record.Exception(() => load.Verify(node.Port, writer => answers[writer], restart: false))
                     is HistoryViolationException;
@@ -175,7 +181,7 @@ public sealed class PowerLossTests : IDisposable
                 var mode = (LossMode)(i % 4);
                 var place = _directory.Sub($"image{i}");
                 image.Build(place, cut, mode, new Random(random.Next()));
-                var answers = everyAnswer ? image.AnswersAt(cut, Writers) : new int[Writers];
+                var answers = everyAnswer ? image.AnswersAt(cut, Writers + 1) : new int[Writers + 1];
                 OrKeep(place, $"cut {cut} of {journal.Records.Count}, {mode}", () => CheckImage(place, durability, load, answers));
             }
         });
@@ -211,9 +217,11 @@ public sealed class PowerLossTests : IDisposable
         };
         using var node = StartUnderJournal(durability, threads);
         using var admin = node.Connect(TimeSpan.FromSeconds(60));
+        Assert.Equal("+OK", admin.Text("SELECT", 1));
         load.Start(node.Port);
         for (var step = 0; load.Answered < answers; step++)
         {
+            PowerLossJournal.NoteAnswer(notes, ListWriter, (int)admin.Call("EVAL", ChangeList, 0).Integer);
             Waiting.ForAnswers(load, answers / 12, node);
             Assert.False(admin.Call(step % 2 == 0 ? "RAFTSNAPSHOT" : "RAFTSHRINKLOG").IsError);
         }
@@ -253,11 +261,31 @@ public sealed class PowerLossTests : IDisposable
         Assert.Equal(ExitCodes.Success, node.Terminate());
     }
 
+    private static void CheckList(NodeProcess node, int answered)
+    {
+        using var client = node.Connect();
+        Assert.Equal("+OK", client.Text("SELECT", 1));
+        var steps = client.Call("INCRBY", "steps", 0).Integer;
+        Assert.InRange(steps, answered, int.MaxValue);
+        var expected = new List<string>();
+        for (var step = 1; step <= steps; step++)
+        {
+            expected.AddRange(Enumerable.Range(1, 300).Select(i => $"{step}:{i}"));
+            expected.RemoveRange(0, 70);
+            expected.Insert(expected.IndexOf($"{step}:150") + 1, "middle");
+            _ = expected.Remove($"{step}:200");
+            expected.Add("last");
+        }
+
+        Assert.Equal(expected, client.Call("LRANGE", "list", 0, -1).Texts());
+    }
+
     private static void CheckImage(string place, string durability, WriteLoad load, int[] answers)
     {
         Assert.DoesNotContain("corrupt", RunCheck(place), StringComparison.OrdinalIgnoreCase);
         using var node = new NodeSlot(NodeProcess.Start(Options(place, durability)));
         _ = load.Verify(node.Current.Port, writer => answers[writer], restart: false);
+        CheckList(node.Current, answers[ListWriter]);
 
         // The node works on: it writes, flushes what it recovered, and finds all of it again.
         using (var client = node.Current.Connect())

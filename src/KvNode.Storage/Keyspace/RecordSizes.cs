@@ -68,7 +68,7 @@ internal readonly record struct HeadSize(RecordSize Size, ulong Id, long ExpireA
         return new HeadSize(size, Id: 0, expireAtMs);
     }
 
-    /// <summary>What <see cref="PackedSize"/> adds to the length of a collection's head, or takes from it. Each write asks, so it walks no entries.</summary>
+    /// <summary>The bytes that <see cref="PackedSize"/> adds to the length of a collection's head, or takes from it. Each write asks, so it walks no entries.</summary>
     private static long OfPacking(ReadOnlySpan<byte> stored, ValueLayout? layout)
     {
         if (layout?.PackedSize is not { } packed)
@@ -114,6 +114,40 @@ internal static class RecordSizes
     public static RecordSize OfItem(ValueLayout? layout, ReadOnlySpan<byte> name, ReadOnlySpan<byte> item)
     {
         var stored = StoredOfItem(name.Length, CompressedText.LengthOfItem(layout?.Tag ?? default, item));
-        return new RecordSize(layout?.PackedSize?.OfItem(name[sizeof(ulong)], name[Layout.ItemPrefixBytes..], item) ?? stored, stored);
+        if (layout?.PackedSize is not { } packed)
+        {
+            return new RecordSize(stored, stored);
+        }
+
+        var kind = name[sizeof(ulong)];
+        var isOfTree = layout.Tag == ValueLayout.ListTag && kind is ListPiece.Block or ListPiece.Node;
+        return new RecordSize(isOfTree ? OfTree(packed, kind, item) : packed.OfItem(kind, name[Layout.ItemPrefixBytes..], item), stored);
+    }
+
+    /// <summary>A block counts what its elements count as single records, and a node counts nothing.</summary>
+    private static long OfTree(PackedSize packed, byte kind, ReadOnlySpan<byte> record)
+    {
+        if (kind == ListPiece.Node)
+        {
+            return 0;
+        }
+
+        // Only the node has the number of the elements. It is the one at which lengths and elements fill the record.
+        var (count, bytes) = (0, 0);
+        while (count + bytes < record.Length)
+        {
+            bytes += record[count++];
+        }
+
+        var counted = 0L;
+        var elements = record[count..];
+        foreach (var length in record[..count])
+        {
+            var element = elements[..Math.Min(length, elements.Length)];
+            counted += packed.OfItem(ListPiece.Run, default, element);
+            elements = elements[element.Length..];
+        }
+
+        return counted;
     }
 }

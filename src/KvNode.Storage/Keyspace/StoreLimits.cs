@@ -37,6 +37,12 @@ public static class StoreLimits
     /// <summary>Most bytes of inline items that one batch writes and then replaces. Collections that it changes again after that get records.</summary>
     public const int ReplacedInlineBytesMax = 16 * 1024 * 1024;
 
+    /// <summary>PERSISTED. Most bytes of a list's block or node. Four such records fill a page of 4 KiB, and a pop verifies only so much.</summary>
+    internal const int ListRecordBytesMax = 980;
+
+    /// <summary>A longer element of a list stays a record of its own. A block could hold 255 bytes, but would save little.</summary>
+    internal const int PackedElementBytesMax = 128;
+
     /// <summary>The writer keeps the names of ordered collections in so much memory at most. That is enough for a thousand hashes of 400 fields.</summary>
     public const int KeptNamesBytesMax = 16 * 1024 * 1024;
 

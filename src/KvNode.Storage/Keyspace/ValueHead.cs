@@ -34,7 +34,7 @@ public readonly record struct KeyInfo(ValueKind Kind, long Revision, long Expire
 ///                                                    | if tag &amp; 0x20: count 1, metadata, items |
 /// </code>
 /// The write buffer holds the same bytes without the checksum (<see cref="RecordChecksum"/>). With the tag bit 0x40,
-/// a length 2 and a <see cref="StoredOrder"/> follow the metadata.
+/// a length 2 and a <see cref="StoredOrder"/> follow the metadata. A list with the bit 0x80 has a <see cref="ListShape"/> there.
 /// </remarks>
 internal static class ValueHead
 {
@@ -66,6 +66,7 @@ internal static class ValueHead
     private const byte InlineFlag = 0x20;
     private const byte OrderFlag = 0x40;
     private const byte FormMask = 0xE0;
+    private const byte PiecesTag = ChunksFlag | (byte)ValueLayout.ListTag;
     private const int ShortBytes = 9;
     private const int IdAndCountBytes = 16;
 
@@ -86,6 +87,15 @@ internal static class ValueHead
     public static bool IsWholeString(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == (byte)ValueKind.String;
 
     public static bool IsInChunks(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == ChunksFlag;
+
+    /// <summary>The value is a list in pieces, a form that came with level 7.</summary>
+    public static bool HasPieces(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == PiecesTag;
+
+    /// <summary>Of a value that <see cref="HasPieces"/>.</summary>
+    public static ListShape Shape(ReadOnlySpan<byte> stored) => ListShape.Read(Payload(stored)[(IdAndCountBytes + sizeof(long))..]);
+
+    /// <summary>The number of records under a collection's id.</summary>
+    public static long RecordCount(ReadOnlySpan<byte> stored) => HasPieces(stored) ? Shape(stored).Records : ItemCount(stored);
 
     public static bool IsCompressed(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == CompressedFlag;
 
@@ -171,12 +181,18 @@ internal static class ValueHead
     }
 
     /// <summary>Writes the head of a collection with its payload.</summary>
+    /// <param name="metadata">That of a list in pieces has its shape at the end.</param>
     /// <returns>The length of both.</returns>
     public static int Write(Span<byte> target, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata, ReadOnlySpan<byte> order = default)
     {
         var length = WriteAround(target, info, IdAndCountBytes, metadata);
         BinaryPrimitives.WriteUInt64BigEndian(target[length..], id);
         BinaryPrimitives.WriteInt64BigEndian(target[(length + 8)..], count);
+        if (info.Kind == ValueLayout.ListTag && metadata.Length == sizeof(long) + ListShape.Bytes)
+        {
+            target[0] |= PiecesTag;
+        }
+
         return AppendOrder(target, length + IdAndCountBytes + metadata.Length, order);
     }
 
@@ -216,6 +232,12 @@ internal static class ValueHead
             var isSound = stored.Length == ((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax) + StringChunks.PayloadBytes
                 && StringChunks.LengthOf(stored) is > 0 and <= StoreLimits.ValueBytesMax;
             return isSound ? null : "has a string in chunks with a wrong head";
+        }
+
+        if (HasPieces(stored))
+        {
+            var isSound = stored.Length == ((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax) + IdAndCountBytes + sizeof(long) + ListShape.Bytes;
+            return isSound && layouts.Find(ValueLayout.ListTag) is not null ? null : "has a list in pieces with a wrong head";
         }
 
         if (IsCompressed(stored))

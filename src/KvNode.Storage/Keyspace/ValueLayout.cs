@@ -9,6 +9,9 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>PERSISTED. A collection with this tag has one member without a name: a text in UTF-8, which the disk may hold compressed.</summary>
     public const ValueKind DocumentTag = (ValueKind)7;
 
+    /// <summary>PERSISTED. A collection with this tag is a list, which the store may hold in pieces: see <see cref="ListItems"/>.</summary>
+    public const ValueKind ListTag = (ValueKind)2;
+
     /// <summary>A string has its bytes in its head, and no items.</summary>
     public static ValueLayout OfStrings { get; } = new(ValueKind.String);
 

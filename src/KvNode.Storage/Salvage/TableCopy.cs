@@ -48,7 +48,7 @@ internal sealed class TableCopy(int table, InstallWriter writer, DiskCursor item
     {
         Heads++;
         var stored = record.AsSpan(..^RecordChecksum.Bytes);
-        if (ValueHead.CollectionId(stored) is not 0 and var id && CountItems(id) != ValueHead.ItemCount(stored))
+        if (ValueHead.CollectionId(stored) is not 0 and var id && CountItems(id) != ValueHead.RecordCount(stored))
         {
             if (!ValueHead.IsDue(stored, clockMs))
             {

@@ -101,7 +101,10 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
     /// <summary>Leaves out the items before this one. Call it before the key's first <see cref="MoveNextItem"/>, and not for inline items.</summary>
     public void SkipToItem(ReadOnlySpan<byte> name)
     {
-        _items = Collection.ScanAll(view, ValueHead.CollectionId(_keys!.Records.Stored), Layout, name);
+        var stored = _keys!.Records.Stored;
+        _items = ValueHead.HasPieces(stored)
+            ? new ItemCursor(ListCursor.OverAll(view, stored, name), view.Meter)
+            : Collection.ScanAll(view, ValueHead.CollectionId(stored), Layout, name);
         _itemsLeft = 0;
     }
 

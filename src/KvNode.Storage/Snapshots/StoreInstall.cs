@@ -42,6 +42,10 @@ public sealed class StoreInstall : IDisposable
     private readonly InlineCursor _taken = new();
     private byte[] _value = [];
     private byte[] _itemName = [];
+    private ListLoader? _lists;
+
+    // The size of the present collection's records so far.
+    private RecordSize _itemsSize;
 
     // Null: all values stay as they come.
     private ValueCompressor? _compressor;
@@ -381,22 +385,44 @@ public sealed class StoreInstall : IDisposable
 
         // Ids and names ascend, so the table of items is filled from front to back.
         var id = _nextCollectionId++;
-        PutKey(writer, table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata, reader.Order)]);
-        var (firstKind, expireAtMs, bytes) = ((byte)reader.Layout.ItemKinds[0], ValueHead.ExpireAt(head), default(RecordSize));
+        var (info, count, firstKind) = (reader.Info, reader.ItemCount, (byte)reader.Layout.ItemKinds[0]);
+        var list = _manifest.UsesSeventhLevelForms && info.Kind == ValueLayout.ListTag ? BeginList(writer, reader.Metadata) : null;
+        _itemsSize = default;
         for (_taken.Open(inline, firstKind, default); _taken.MoveNext();)
         {
-            bytes += PutItem(writer, reader.Layout, id, firstKind, _taken.Name, _taken.Value);
+            LoadItem(reader, writer, list, firstKind, _taken.Name, _taken.Value);
         }
 
         for (; hasItem; hasItem = TryReadItem(reader, out value))
         {
-            bytes += PutItem(writer, reader.Layout, id, KindOf(reader, out var name), name, value);
+            LoadItem(reader, writer, list, KindOf(reader, out var name), name, value);
         }
 
-        _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(bytes, expireAtMs);
-        if (ValueHead.ItemCount(head) > DiskSizes.WalkedItemsMax)
+        PutKey(writer, table, reader.Key, head[..ValueHead.Write(head, info, id, count, list is null ? reader.Metadata : list.End(), reader.Order)]);
+        _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(_itemsSize, ValueHead.ExpireAt(head));
+        if (count > DiskSizes.WalkedItemsMax)
         {
-            DeferSize(writer, id, bytes);
+            DeferSize(writer, id, _itemsSize);
+        }
+    }
+
+    private ListLoader BeginList(InstallWriter writer, ReadOnlySpan<byte> metadata)
+    {
+        _lists ??= new ListLoader((kind, name, record) => PutItem(writer, _store.Layouts[ValueLayout.ListTag], kind, name, record));
+        _lists.Begin(metadata);
+        return _lists;
+    }
+
+    /// <param name="list">Null: the item becomes a record as it is.</param>
+    private void LoadItem(SnapshotReader reader, InstallWriter writer, ListLoader? list, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    {
+        if (list is null)
+        {
+            PutItem(writer, reader.Layout, kind, name, value);
+        }
+        else if (!list.TryAdd(name, value))
+        {
+            throw Contradiction(reader);
         }
     }
 
@@ -435,13 +461,13 @@ public sealed class StoreInstall : IDisposable
     private static SnapshotFormatException Contradiction(SnapshotReader reader) =>
         new($"corrupt: the items of the key {KeyText.Show(reader.Key)} contradict each other");
 
-    /// <returns>Its size.</returns>
-    private RecordSize PutItem(InstallWriter writer, ValueLayout layout, ulong id, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    /// <summary>Stores a record of the collection that has got the last id.</summary>
+    private void PutItem(InstallWriter writer, ValueLayout layout, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
         var nameBytes = Collection.PrefixBytes + name.Length;
         _itemName = _itemName.Length < nameBytes ? new byte[Math.Max(ValueBytesFirst, nameBytes)] : _itemName;
-        writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, kind, name), _compressor is null ? value : _compressor.OfItem(layout.Tag, value));
-        return RecordSizes.OfItem(layout, _itemName.AsSpan(0, nameBytes), value);
+        writer.PutStored(Tables.Items, Collection.NameItem(_itemName, _nextCollectionId - 1, kind, name), _compressor is null ? value : _compressor.OfItem(layout.Tag, value));
+        _itemsSize += RecordSizes.OfItem(layout, _itemName.AsSpan(0, nameBytes), value);
     }
 
     // Reads the value in hand behind a head. The buffer grows with the bytes that are there, not with those that are claimed.

@@ -22,6 +22,7 @@ internal static class RollbackSamples
         ($"SADD back:whole:set:# {Words("long-member{0}")}", "SORT_RO back:whole:set:# ALPHA"),
         ($"ZADD back:whole:zset:# {Words("{0} member{0}")}", "ZRANGE back:whole:zset:# 0 -1 WITHSCORES"),
         ($"RPUSH back:whole:list:# {Words("long-element{0}")}", "LRANGE back:whole:list:# 0 -1"),
+        ($"RPUSH back:blocks {Words("#a{0} #b{0} #c{0} #d{0} #e{0}")}\nLINSERT back:blocks AFTER #a30 #\nLREM back:blocks 1 #b20", "LRANGE back:blocks 0 -1"),
         ("RPUSH long-list #", "LINDEX long-list -1"),
         ("SADD long-set back#", "SCARD long-set"),
         ("ZADD long-zset # back#", "ZRANK long-zset back#"),

@@ -81,8 +81,9 @@ public sealed partial class InlineFormTests
     [InlineData("list", 7)]
     public void NothingDependsOnTheForm(string type, int level) => Seeds.Run($"{nameof(NothingDependsOnTheForm)}({type}, {level})", random =>
     {
-        using var records = new Side(level, isInline: false);
-        using var inline = new Side(level, isInline: true);
+        var seesEstimates = type != "list" || level < ClusterLevel.Seventh;
+        using var records = new Side(level, isInline: false) { SeesEstimates = seesEstimates };
+        using var inline = new Side(level, isInline: true) { SeesEstimates = seesEstimates };
         string[] forms = [.. Forms[type], .. Forms[type], .. Forms[type], .. OfAllTypes];
         for (var batch = 1; batch <= Batches; batch++)
         {
@@ -141,7 +142,7 @@ public sealed partial class InlineFormTests
     [GeneratedRegex(@"\{.\}")]
     private static partial Regex Placeholder();
 
-    private sealed class Side(int level, bool isInline) : IDisposable
+    internal sealed class Side(int level, bool isInline) : IDisposable
     {
         private readonly DiskTestDirectory _directory = new();
         private readonly ClusterState _state = new(CommandTable.Default);
@@ -155,7 +156,13 @@ public sealed partial class InlineFormTests
         /// <summary>The same for those of more than a kilobyte.</summary>
         public int LongHeads { get; private set; }
 
-        private bool IsOfSeventhLevel => isInline && level >= ClusterLevel.Seventh;
+        /// <summary>Of the next commands.</summary>
+        public int Level { get; set; } = level;
+
+        /// <summary>The estimate of a search in a list depends on its form.</summary>
+        public bool SeesEstimates { get; init; } = true;
+
+        private bool IsOfSeventhLevel => isInline && Level >= ClusterLevel.Seventh;
 
         /// <returns>For each command all that anybody can see of it.</returns>
         public List<string> Run((string Line, bool IsUndone)[] commands)
@@ -168,7 +175,7 @@ public sealed partial class InlineFormTests
             view.UsesSeventhLevelForms = IsOfSeventhLevel;
 
             // New collections get Redis's order for half of the time.
-            view.KeepsOrder = level >= ClusterLevel.Seventh && view.ClockMs / 50 % 2 == 1;
+            view.KeepsOrder = Level >= ClusterLevel.Seventh && view.ClockMs / 50 % 2 == 1;
             view.ValueWatcher = changes;
             List<string> seen = [.. commands.Select(command => $"{command.Line}: {Run(view, command.Line, command.IsUndone)}")];
             _ = changes.End();
@@ -211,7 +218,7 @@ public sealed partial class InlineFormTests
             var spec = CommandTable.Default.Admit(args, reply, 1 << 20) ?? throw new InvalidOperationException(Wire.Text(reply.Written));
             view.BeginCommand();
             view.IsWriting = true;
-            var estimate = CommandCost.Estimate(spec, args, view);
+            var estimate = SeesEstimates ? CommandCost.Estimate(spec, args, view) : 0;
 
             // The budget ends many of the commands that are undone, at any point, by their work or by their bytes.
             var isByBytes = line.Length % 2 == 0;
@@ -240,12 +247,12 @@ public sealed partial class InlineFormTests
         {
             if (spec is WriteCommand command)
             {
-                var write = new WriteContext(args, view, reply) { Channels = new Channels(), State = _state, Level = level };
+                var write = new WriteContext(args, view, reply) { Channels = new Channels(), State = _state, Level = Level };
                 command.Run(ref write);
             }
             else
             {
-                var read = new ReadContext(args, view, reply, new ScanCursors()) { State = _state, Level = level, Seed = (ulong)view.Revision };
+                var read = new ReadContext(args, view, reply, new ScanCursors()) { State = _state, Level = Level, Seed = (ulong)view.Revision };
                 ((ReadCommand)spec).Run(ref read);
             }
         }

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Types.Lists;
 using KvNode.Storage;
 using Xunit;
@@ -75,6 +76,7 @@ internal static class TypedLists
         byte[] element = [.. Enumerable.Repeat((byte)('a' + random.Next(Letters)), random.Next(20) == 0 ? 3000 : 1)];
         var isFront = random.Next(2) == 0;
         var index = random.Next(model.Count + 1);
+        var level = random.Next(4) == 0 ? ClusterLevel.Sixth : ClusterLevel.OfThisProgram;
         switch (random.Next(12))
         {
             case < 5:
@@ -88,7 +90,7 @@ internal static class TypedLists
                 return true;
             case < 9 when model.Count > 0:
                 var isAfter = index == model.Count;
-                list.Insert(isAfter ? index - 1 : index, isAfter, element);
+                list.Insert(isAfter ? index - 1 : index, isAfter, element, level);
                 model.Insert(index, element);
                 return true;
             case 9 when index < model.Count:
@@ -99,12 +101,12 @@ internal static class TypedLists
                 var most = random.Next(-3, 4);
                 Assert.Equal(model.FindIndex(one => one.AsSpan().SequenceEqual(element)), (int)list.IndexOf(element));
                 var removed = Remove(model, element, most);
-                Assert.Equal(removed, list.Remove(element, most));
+                Assert.Equal(removed, list.Remove(element, most, level));
                 return removed > 0;
             default:
                 var count = random.Next(4) == 0 ? random.Next(model.Count - index + 1) : model.Count - index;
                 var isTrimmed = count < model.Count;
-                list.Trim(index, count, KvNode.Commands.ClusterLevel.OfThisProgram);
+                list.Trim(index, count, level);
                 model.RemoveRange(index + count, model.Count - index - count);
                 model.RemoveRange(0, index);
                 return isTrimmed;

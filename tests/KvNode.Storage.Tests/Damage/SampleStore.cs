@@ -22,11 +22,12 @@ internal sealed class SampleStore(string directory, PageScope scope)
 
     private static readonly ValueLayout Maps = new((ValueKind)1) { ItemKinds = "m", Packing = ItemPacking.ByName };
     private static readonly ValueLayout TimedMaps = new(ItemTimes.Tag) { PlainTag = Maps.Tag, ItemKinds = ItemTimes.Kinds, MetadataBytes = ItemTimes.MetadataBytes };
+    private static readonly ValueLayout Lists = new(ValueLayout.ListTag) { ItemKinds = "l", MetadataBytes = sizeof(long), Packing = ItemPacking.Numbered };
     private static readonly int[] Databases = [0, 1, 20, KeyspaceView.SystemDatabase];
 
     private readonly ConcurrentQueue<Exception> _fatal = [];
 
-    public static ValueLayouts Layouts { get; } = new(Maps, TimedMaps);
+    public static ValueLayouts Layouts { get; } = new(Maps, TimedMaps, Lists);
 
     /// <summary>By question.</summary>
     public Dictionary<string, string> Answers { get; } = [];
@@ -195,6 +196,9 @@ internal sealed class SampleStore(string directory, PageScope scope)
             case 18 when i < 100:
                 WriteMap(view, key, seed, items: 11, hasTimes: false, valueBytes: 150);
                 break;
+            case 36 when i < 100:
+                WriteList(view, key, seed);
+                break;
             default:
                 // Some expire in the flush of the use, and the others have a month left.
                 var expireAtMs = StartMs + (i % 3 == 1 ? 1000 : MonthMs) + i + round;
@@ -217,6 +221,37 @@ internal sealed class SampleStore(string directory, PageScope scope)
         }
 
         map.Save();
+    }
+
+    /// <summary>It has a run at each end, and a tree with blocks, a long element and a removed one.</summary>
+    private static void WriteList(WriteView view, byte[] key, int seed)
+    {
+        view.Discard(key);
+        var list = new ListItems(view, key);
+        for (var element = 0; element < 50; element++)
+        {
+            list.Gather(Noise(seed + element, 60), isFront: false);
+        }
+
+        list.EndGathering();
+        list.Insert(20, Noise(seed, 300), isFront: true);
+        _ = list.Pop(isFront: true);
+        list.Push("first"u8, isFront: true);
+        list.Push("last"u8, isFront: false);
+        list.Save();
+    }
+
+    private static string WalkList(StoreReadView view, byte[] key)
+    {
+        var found = new StringBuilder();
+        var list = new ListItems(view, key);
+        using var elements = list.Scan(0, list.Count, descending: true);
+        while (elements.MoveNext())
+        {
+            _ = found.Append(Show(elements.Value));
+        }
+
+        return Show(Bytes(found.ToString()));
     }
 
     private static string Show(ReadOnlySpan<byte> bytes) => $"{bytes.Length}:{XxHash3.HashToUInt64(bytes):x}";
@@ -312,6 +347,11 @@ internal sealed class SampleStore(string directory, PageScope scope)
                     _ = Ask($"{name} items {i}", () => WalkItems(view, KeyOf(i), isDescending: false));
                     _ = Ask($"{name} items {i} backwards", () => WalkItems(view, KeyOf(i), isDescending: true));
                     _ = Ask($"{name} item of {i}", () => new Collection(view, KeyOf(i), Maps.Tag).TryGet(Collection.Member, "field011"u8, out var value) ? Show(value) : "absent");
+                }
+
+                if (i % 80 == 36)
+                {
+                    _ = Ask($"{name} items {i}", () => WalkList(view, KeyOf(i)));
                 }
 
                 if (i % 40 is > 0 and < 36)

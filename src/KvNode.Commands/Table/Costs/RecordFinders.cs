@@ -61,12 +61,21 @@ internal static class RecordFinders
     /// <summary>All items of a key, of any type.</summary>
     public static void WarmItems(KeyspaceView view, ReadOnlySpan<byte> key)
     {
-        if (TryOpen(view, key, out var items))
+        if (!TryOpen(view, key, out var items))
         {
-            foreach (var kind in view.Layouts[items.Tag].ItemKinds)
-            {
-                items.Scan((byte)kind, default).Warm();
-            }
+            return;
+        }
+
+        // The records of a list may be blocks, which only this walk finds.
+        if (items.Tag == ValueLayout.ListTag)
+        {
+            view.ItemsOf(key).Scan().Warm();
+            return;
+        }
+
+        foreach (var kind in view.Layouts[items.Tag].ItemKinds)
+        {
+            items.Scan((byte)kind, default).Warm();
         }
     }
 

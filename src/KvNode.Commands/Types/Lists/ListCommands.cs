@@ -7,6 +7,7 @@ using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Lists.Level1;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Lists;
 
@@ -158,7 +159,14 @@ internal static class ListCommands
         for (var i = 2; i < cx.Args.Count && (mayCreate || list.Exists); i++)
         {
             cx.Db.NameChanges(1);
-            list.Push(cx.Args[i], isFront);
+            if (cx.Args.Count - 2 < ListItems.GatheredMin)
+            {
+                list.Push(cx.Args[i], isFront);
+            }
+            else
+            {
+                list.Gather(cx.Args[i], isFront);
+            }
         }
 
         cx.Reply.Integer(list.Count);
@@ -299,7 +307,7 @@ internal static class ListCommands
         var index = list.Exists ? list.IndexOf(cx.Args[3]) : -1;
         if (index >= 0)
         {
-            list.Insert(index, isAfter, cx.Args[4]);
+            list.Insert(index, isAfter, cx.Args[4], cx.Level);
         }
 
         cx.Reply.Integer(list.Exists && index < 0 ? -1 : list.Count);
@@ -316,7 +324,7 @@ internal static class ListCommands
         using var list = cx.List(cx.Args[1]);
         if (!list.IsWrongType)
         {
-            var removed = list.Remove(cx.Args[3], Math.Max(most, -long.MaxValue));
+            var removed = list.Remove(cx.Args[3], Math.Max(most, -long.MaxValue), cx.Level);
             cx.Db.NameChanges(removed);
             cx.Reply.Integer(removed);
         }

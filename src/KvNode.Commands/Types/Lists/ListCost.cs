@@ -31,7 +31,11 @@ internal static class ListCost
     }
 
     /// <summary>Reads all elements, but no more than so many.</summary>
-    public static long OfSearch(KeyspaceView view, ReadOnlySpan<byte> key, long most) => Math.Min(LengthOf(view, key), most) * ReadElement;
+    public static long OfSearch(KeyspaceView view, ReadOnlySpan<byte> key, long most)
+    {
+        using var list = view.List(key);
+        return Math.Min(Math.Min(list.Count, most) * ReadElement, OfBlocks(list));
+    }
 
     /// <summary>Finds the pivot, and moves the elements of the shorter side.</summary>
     public static long OfInsert(CommandArgs args, KeyspaceView view) => OfMiddle(view, args[1], args[3], matches: 1);
@@ -59,15 +63,24 @@ internal static class ListCost
 
     private static long OfMiddle(KeyspaceView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> element, long matches)
     {
-        var reach = Reach(view, key, element, matches);
-        return (reach * ReadElement) + (Math.Min(reach, LengthOf(view, key) / 2) * WriteElement);
+        using var list = view.List(key);
+        if (list.Records < list.Count / ReadElement)
+        {
+            // Any block may have to be written anew.
+            return OfBlocks(list) + (list.Records * WriteElement);
+        }
+
+        var reach = Reach(list, element, matches);
+        return (reach * ReadElement) + (Math.Min(reach, list.Count / 2) * WriteElement);
     }
+
+    /// <summary>Compares all elements, which is quick within a block.</summary>
+    private static long OfBlocks(scoped in ListValue list) => (list.Records * ReadElement) + list.Count;
 
     /// <summary>The elements that a search passes: all, unless the list is long and the search ends near its beginning.</summary>
     /// <param name="matches">It ends at so many equal elements. Negative: it begins at the last element. 0: it does not end before.</param>
-    private static long Reach(KeyspaceView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> element, long matches)
+    private static long Reach(scoped in ListValue list, ReadOnlySpan<byte> element, long matches)
     {
-        using var list = view.List(key);
         if (list.Count <= ProbedMax || matches is 0 or < -ProbedMax or > ProbedMax)
         {
             return list.Count;

@@ -10,15 +10,20 @@ internal static class ListRecords
     public static RecordFinder OfPush(bool isFront) => (args, keyAt, view) =>
     {
         using var list = view.List(args[keyAt]);
-        list.Warm(isFront ? -1 : list.Count);
+        list.WarmPush(isFront, args.Count - 2);
     };
 
-    /// <summary>Both ends of the source, and the positions beside both ends of the destination.</summary>
+    /// <summary>Both ends of the source, and what a push to either end of the destination reads.</summary>
     public static void OfMove(CommandArgs args, int keyAt, KeyspaceView view)
     {
         using var list = view.List(args[keyAt]);
-        list.Warm(keyAt == 1 ? 0 : -1);
-        list.Warm(keyAt == 1 ? list.Count - 1 : list.Count);
+        list.WarmPush(isFront: true, count: 1);
+        list.WarmPush(isFront: false, count: 1);
+        if (keyAt == 1 && list.Exists)
+        {
+            list.Warm(0);
+            list.Warm(list.Count - 1);
+        }
     }
 
     public static void OfSet(CommandArgs args, int keyAt, KeyspaceView view)
@@ -30,15 +35,13 @@ internal static class ListRecords
         }
     }
 
-    /// <summary>The elements up to the pivot, and those of the shorter side, which move.</summary>
+    /// <summary>The elements up to the pivot, and those of the shorter side, which may move.</summary>
     public static void OfInsert(CommandArgs args, int keyAt, KeyspaceView view)
     {
         using var list = view.List(args[keyAt]);
         var pivot = list.Exists ? list.IndexOf(args[3]) : -1;
-        list.Warm(-1);
         if (pivot >= 0 && 2 * (pivot + 1) >= list.Count)
         {
-            list.Warm(list.Count);
             list.Scan(pivot, list.Count - pivot).Warm();
         }
     }
@@ -73,14 +76,14 @@ internal static class ListRecords
         }
     }
 
-    /// <summary>A trim copies the elements that stay if they are few. Only the count of live bytes looks at those that go.</summary>
+    /// <summary>A trim copies the elements that stay if they are few. The count of live bytes reads the others, and so does a cut through blocks.</summary>
     private static void WarmTrim(scoped in ListValue list, KeyspaceView view, long first, long count)
     {
         if (list.Count - count > count)
         {
             list.Scan(first, count).Warm();
         }
-        else if (view.ReadsReplacedKeys)
+        else if (view.ReadsReplacedKeys || list.Records != list.Count)
         {
             list.Scan(0, first).Warm();
             list.Scan(first + count, list.Count - first - count).Warm();

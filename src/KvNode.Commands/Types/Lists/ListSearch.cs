@@ -27,12 +27,12 @@ internal static class ListSearch
         var most = options.Count switch { < 0 => 1, 0 => long.MaxValue, var count => count };
         var found = new List<long>();
         using var elements = list.Scan(isFromEnd ? list.Count - looked : 0, looked, isFromEnd);
-        for (var passed = 0L; found.Count < most && elements.MoveNext(); passed++)
+        for (var steps = 0L; found.Count < most && elements.MoveToValue(cx.Args[2], ref steps);)
         {
-            if (elements.Value.SequenceEqual(cx.Args[2]) && --before < 0)
+            if (--before < 0)
             {
                 cx.Db.Meter.Hold(sizeof(long));
-                found.Add(isFromEnd ? list.Count - 1 - passed : passed);
+                found.Add(isFromEnd ? list.Count - steps : steps - 1);
             }
         }
 

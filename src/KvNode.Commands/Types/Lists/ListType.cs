@@ -11,7 +11,7 @@ namespace KvNode.Commands.Types.Lists;
 /// <summary>Lists: elements by their index.</summary>
 internal sealed class ListType() : PlainType(ItemParts.Value, (1, RdbForm.Strings), (10, RdbForm.ZipList), (14, RdbForm.ZipLists), (18, RdbForm.ListPacks))
 {
-    public const ValueKind Tag = (ValueKind)2;
+    public const ValueKind Tag = ValueLayout.ListTag;
 
     // Redis's list-max-listpack-size of -2.
     private const int PackedBytesMax = 8192;
@@ -81,7 +81,7 @@ internal sealed class ListType() : PlainType(ItemParts.Value, (1, RdbForm.String
         using var list = db.List(key);
         while (items.MoveNext())
         {
-            list.Push(items.Value, isFront: false);
+            list.Gather(items.Value, isFront: false);
         }
 
         return list.Count;

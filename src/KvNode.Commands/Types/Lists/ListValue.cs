@@ -1,4 +1,4 @@
-using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Values;
@@ -9,69 +9,41 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Lists;
 
 /// <summary>A list at a key, or the empty list where there is none. Dispose it: that writes the key, once for all changes.</summary>
-/// <remarks>One item <c>l position</c> for each element. Positions have no gaps, so one read finds the element at an index. The
-/// metadata is the first position. A change in the middle moves the elements of the shorter side.</remarks>
-internal ref struct ListValue : ICollectionValue
+/// <remarks>Positions have no gaps, so a change in the middle gives other positions to the elements of the shorter side. Below cluster level 7 these
+/// elements move, and each is charged. From then on only those of an inline list move, and the charge stands for a block and the nodes above it.</remarks>
+internal ref struct ListValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICollectionValue
 {
-    private const byte Element = (byte)'l';
+    // From cluster level 7 on, a change in the middle pays for at most so many of the elements beside it. It is a part of the log's meaning.
+    private const int PaidNeighborsMax = 32;
 
-    // PERSISTED: the first element of a new list. As many positions lie before it as behind it.
-    private const long Middle = 1L << 62;
+    private ListItems _items = new(view, key);
 
-    private Collection _items;
-    private long _first;
+    public readonly bool IsWrongType => _items.Head.IsWrongType;
 
-    public ListValue(KeyspaceView view, ReadOnlySpan<byte> key)
-    {
-        _items = new Collection(view, key, ListType.Tag);
-        if (_items.Exists)
-        {
-            _first = BinaryPrimitives.ReadInt64BigEndian(_items.Metadata);
-        }
-        else if (!_items.IsWrongType)
-        {
-            SetFirst(Middle);
-        }
-    }
+    public readonly bool Exists => _items.Head.Exists;
 
-    public readonly bool IsWrongType => _items.IsWrongType;
+    public readonly long Count => _items.Count;
 
-    public readonly bool Exists => _items.Exists;
+    /// <inheritdoc cref="ListItems.Records"/>
+    public readonly long Records => _items.Records;
 
-    public readonly long Count => _items.Items;
+    private readonly WorkMeter Meter => _items.Head.Meter;
 
-    /// <summary>Reads an element. The span lives as long as those of the view.</summary>
-    /// <param name="index">From 0 to <see cref="Count"/> - 1.</param>
-    public readonly ReadOnlySpan<byte> this[long index]
-    {
-        get
-        {
-            var isFound = _items.TryGet(Element, NameOf(stackalloc byte[sizeof(long)], index), out var element);
-            Invariant.Check(isFound, "a list has an element at each of its positions");
-            return element;
-        }
-    }
+    private readonly ICommandSink? Changes => _items.Head.Changes;
 
-    /// <summary>Walks elements as they are now. Only their values have a meaning.</summary>
-    /// <param name="first">Index of the first one in the list's order.</param>
-    /// <param name="descending">Walks from the last of them to the first.</param>
-    public readonly ItemCursor Scan(long first, long count, bool descending = false)
-    {
-        Span<byte> bounds = stackalloc byte[2 * sizeof(long)];
-        BinaryPrimitives.WriteInt64BigEndian(bounds, _first + first);
-        BinaryPrimitives.WriteInt64BigEndian(bounds[sizeof(long)..], _first + first + count);
-        return _items.Scan(Element, new KeyRange
-        {
-            Start = bounds[..sizeof(long)],
-            End = bounds[sizeof(long)..],
-            HasEnd = true,
-            Descending = descending,
-        });
-    }
+    private readonly ReadOnlySpan<byte> Key => _items.Head.Key;
 
-    /// <inheritdoc cref="Collection.Warm" path="/summary"/>
-    /// <param name="index">From -1 to <see cref="Count"/>, because a push looks its new position up.</param>
-    public readonly void Warm(long index) => _ = _items.Warm(Element, NameOf(stackalloc byte[sizeof(long)], index));
+    /// <inheritdoc cref="ListItems.this"/>
+    public readonly ReadOnlySpan<byte> this[long index] => _items[index];
+
+    /// <inheritdoc cref="ListItems.Scan"/>
+    public readonly ItemCursor Scan(long first, long count, bool descending = false) => _items.Scan(first, count, descending);
+
+    /// <inheritdoc cref="ListItems.Warm"/>
+    public readonly void Warm(long index) => _items.Warm(index);
+
+    /// <inheritdoc cref="ListItems.WarmPush"/>
+    public readonly void WarmPush(bool isFront, long count) => _items.WarmPush(isFront, count);
 
     /// <summary>Names the elements that <see cref="Remove"/> reads.</summary>
     public readonly void WarmRemoval(ReadOnlySpan<byte> element, long most)
@@ -85,51 +57,64 @@ internal ref struct ListValue : ICollectionValue
     /// <summary>Adds an element before the first one, or behind the last.</summary>
     public void Push(ReadOnlySpan<byte> element, bool isFront)
     {
-        SetFirst(isFront ? _first - 1 : _first);
-        Put(isFront ? 0 : Count, element);
-        _items.Changes?.Add(isFront ? "LPUSH"u8 : "RPUSH"u8, _items.Key, element);
+        _items.Push(element, isFront);
+        WritePush(element, isFront);
     }
 
-    /// <summary>Takes the first element, or the last; there is one.</summary>
+    /// <summary>The same for one of many pushes to one end. Only more of them, <see cref="Count"/> and <see cref="Dispose"/> may follow.</summary>
+    public void Gather(ReadOnlySpan<byte> element, bool isFront)
+    {
+        _items.Gather(element, isFront);
+        WritePush(element, isFront);
+    }
+
+    /// <inheritdoc cref="ListItems.Pop"/>
     public ReadOnlySpan<byte> Pop(bool isFront)
     {
-        var element = this[isFront ? 0 : Count - 1];
-        KeepMiddle(isFront ? 1 : 0, isFront ? 0 : 1);
+        var element = _items.Pop(isFront);
+        WriteTrim(isFront ? 1 : 0, isFront ? -1 : -2);
         return element;
     }
 
     /// <summary>Replaces an element.</summary>
     public void Set(long index, ReadOnlySpan<byte> element)
     {
-        Put(index, element);
-        _items.Changes?.Write("LSET"u8, _items.Key, index, element);
+        _items.Set(index, element);
+        Changes?.Write("LSET"u8, Key, index, element);
     }
 
     /// <summary>Adds an element beside another one.</summary>
     /// <param name="pivot">From <see cref="IndexOf"/>: no element before it is equal.</param>
-    public void Insert(long pivot, bool isAfter, ReadOnlySpan<byte> element)
+    /// <param name="level">Of the log entry. It decides the charge.</param>
+    public void Insert(long pivot, bool isAfter, ReadOnlySpan<byte> element, int level)
     {
         var beside = this[pivot];
-        if (_items.Changes?.Begin("LINSERT"u8, 4, (long)beside.Length + element.Length) is { } command)
+        if (Changes?.Begin("LINSERT"u8, 4, (long)beside.Length + element.Length) is { } command)
         {
-            command.Pair(_items.Key, isAfter ? "AFTER"u8 : "BEFORE"u8);
+            command.Pair(Key, isAfter ? "AFTER"u8 : "BEFORE"u8);
             command.Pair(beside, element);
         }
 
         var index = isAfter ? pivot + 1 : pivot;
         var isFront = index < Count - index;
-        using var moved = isFront ? Scan(0, index) : Scan(index, Count - index);
-        if (isFront)
+        var neighbors = Math.Min(index, Count - index);
+        if (level < ClusterLevel.Seventh || neighbors == 0)
         {
-            SetFirst(_first - 1);
+            MoveApart(index, element, isFront);
+            return;
         }
 
-        for (var target = isFront ? 0 : index + 1; moved.MoveNext(); target++)
+        PayForNeighbors(neighbors);
+        Meter.Write((long)sizeof(long) + element.Length);
+        using var paid = Meter.Pause();
+        if (_items.CanSplice)
         {
-            Put(target, moved.Value);
+            _items.Insert(index, element, isFront);
         }
-
-        Put(index, element);
+        else
+        {
+            MoveApart(index, element, isFront);
+        }
     }
 
     /// <returns>The first equal element's index; -1 when there is none.</returns>
@@ -137,17 +122,98 @@ internal ref struct ListValue : ICollectionValue
 
     /// <summary>Removes elements that are equal to this one.</summary>
     /// <param name="most">The first so many of them. Negative: the last ones. 0: all.</param>
+    /// <param name="level">Of the log entry. It decides the charge.</param>
     /// <returns>How many they were.</returns>
-    public long Remove(ReadOnlySpan<byte> element, long most)
+    public long Remove(ReadOnlySpan<byte> element, long most, int level)
     {
-        var (first, last, found) = Find(element, most);
+        List<ListRange>? ranges = level >= ClusterLevel.Seventh ? [] : null;
+        var (first, last, found) = Find(element, most, ranges);
         if (found == 0)
         {
             return 0;
         }
 
-        // The elements that stay move together, towards the farther end.
         var isFront = last + 1 < Count - first;
+        var neighbors = (isFront ? last + 1 : Count - first) - found;
+        if (ranges is not null)
+        {
+            PayForNeighbors(Math.Min(first, Count - 1 - last));
+        }
+
+        using var paid = ranges is null ? default : Meter.Pause();
+        if (ranges is not null && neighbors > 0 && _items.CanSplice)
+        {
+            _items.Remove(CollectionsMarshal.AsSpan(ranges), found, isFront);
+        }
+        else
+        {
+            if (ranges is null || neighbors > 0)
+            {
+                MoveTogether(element, first, last, isFront);
+            }
+
+            _items.RemoveEnd(found, isFront);
+        }
+
+        Changes?.Write("LREM"u8, Key, most, element);
+        return found;
+    }
+
+    /// <summary>Keeps these elements and removes all others.</summary>
+    /// <param name="level">Of the log entry. It decides which positions the elements have afterwards.</param>
+    public void Trim(long first, long count, int level)
+    {
+        var keptBytesMax = Math.Min((Count - count) * WorkMeter.RecordBytes, Meter.KeptBytesMax - (count * (WorkMeter.RecordBytes + sizeof(long))));
+        if (Count - count <= count || (level >= ClusterLevel.Second && !IsShort(first, count, keptBytesMax)))
+        {
+            KeepMiddle(first, Count - first - count);
+            return;
+        }
+
+        // Few elements stay: a new collection takes them, and the flush thread removes the old one.
+        using var kept = Scan(first, count);
+        WriteTrim(count == 0 ? 1 : first, count == 0 ? 0 : first + count - 1);
+        _items.IsSilent = true;
+        _items.Clear();
+        while (kept.MoveNext())
+        {
+            _items.Gather(kept.Value, isFront: false);
+        }
+
+        _items.EndGathering();
+        _items.IsSilent = false;
+    }
+
+    public void Dispose() => _items.Save();
+
+    /// <summary>Inserts an element, and moves those on one side of it.</summary>
+    private void MoveApart(long index, ReadOnlySpan<byte> element, bool isFront)
+    {
+        var added = isFront ? 0 : Count;
+        using var moved = isFront ? Scan(0, index) : Scan(index, Count - index);
+        for (var target = isFront ? 0 : index + 1; moved.MoveNext(); target++)
+        {
+            Put(target, moved.Value, target == added, isFront);
+        }
+
+        Put(index, element, index == added, isFront);
+    }
+
+    private void Put(long index, ReadOnlySpan<byte> element, bool isNew, bool isFront)
+    {
+        if (isNew)
+        {
+            _items.Push(element, isFront);
+        }
+        else
+        {
+            _items.Move(index, element);
+        }
+    }
+
+    /// <summary>Moves the elements of one side over the equal ones between two indexes. The end of that side is left to remove.</summary>
+    private void MoveTogether(ReadOnlySpan<byte> element, long first, long last, bool isFront)
+    {
         using var elements = isFront ? Scan(0, last + 1, descending: true) : Scan(first, Count - first);
         var step = isFront ? -1 : 1;
         var target = isFront ? last : first;
@@ -160,45 +226,15 @@ internal ref struct ListValue : ICollectionValue
 
             if (index != target)
             {
-                Put(target, elements.Value);
+                _items.Move(target, elements.Value);
             }
 
             target += step;
         }
-
-        RemoveEnds(isFront ? found : 0, isFront ? 0 : found);
-        _items.Changes?.Write("LREM"u8, _items.Key, most, element);
-        return found;
     }
 
-    /// <summary>Keeps these elements and removes all others.</summary>
-    /// <param name="level">Of the log entry. It decides which positions the elements have afterwards.</param>
-    public void Trim(long first, long count, int level)
-    {
-        var keptBytesMax = Math.Min((Count - count) * WorkMeter.RecordBytes, _items.Meter.KeptBytesMax - (count * (WorkMeter.RecordBytes + sizeof(long))));
-        if (Count - count <= count || (level >= ClusterLevel.Second && !IsShort(first, count, keptBytesMax)))
-        {
-            KeepMiddle(first, Count - first - count);
-            return;
-        }
-
-        // Few elements stay: a new collection takes them, and the flush thread removes the old one.
-        using var kept = Scan(first, count);
-        WriteTrim(count == 0 ? 1 : first, count == 0 ? 0 : first + count - 1);
-        _items.IsSilent = true;
-        _items.Clear();
-        SetFirst(Middle);
-        while (kept.MoveNext())
-        {
-            Push(kept.Value, isFront: false);
-        }
-
-        _items.IsSilent = false;
-    }
-
-    public void Dispose() => _items.Save();
-
-    private void Put(long index, ReadOnlySpan<byte> element) => _ = _items.Put(Element, NameOf(stackalloc byte[sizeof(long)], index), element);
+    /// <summary>No change pays more than it would for moving these elements.</summary>
+    private readonly void PayForNeighbors(long count) => Meter.Write(0, Math.Min(count, PaidNeighborsMax));
 
     /// <summary>These elements have at most so many bytes together.</summary>
     private readonly bool IsShort(long first, long count, long bytesMax)
@@ -216,67 +252,62 @@ internal ref struct ListValue : ICollectionValue
     {
         if (first + last > 0)
         {
-            RemoveEnds(first, last);
+            _items.RemoveEnd(last, isFront: false);
+            _items.RemoveEnd(first, isFront: true);
             WriteTrim(first, -1 - last);
         }
     }
 
+    private readonly void WritePush(ReadOnlySpan<byte> element, bool isFront) => Changes?.Add(isFront ? "LPUSH"u8 : "RPUSH"u8, Key, element);
+
     /// <summary>Tells replicas that only these elements stay. A negative index counts from the end.</summary>
     private readonly void WriteTrim(long first, long last)
     {
-        if (_items.Changes is { } changes)
+        if (Changes is { } changes)
         {
-            changes.Write("LTRIM"u8, _items.Key, first, CommandNumbers.Text(last, stackalloc byte[CommandNumbers.TextBytesMax]));
+            changes.Write("LTRIM"u8, Key, first, CommandNumbers.Text(last, stackalloc byte[CommandNumbers.TextBytesMax]));
         }
-    }
-
-    private readonly ReadOnlySpan<byte> NameOf(Span<byte> name, long index)
-    {
-        BinaryPrimitives.WriteInt64BigEndian(name, _first + index);
-        return name;
     }
 
     /// <summary>The first and the last of the equal elements, and their number.</summary>
-    private readonly (long First, long Last, long Found) Find(ReadOnlySpan<byte> element, long most)
+    /// <param name="removed">Gets them all, in the list's order. Their removal is paid for as they are found, which bounds its memory.</param>
+    private readonly (long First, long Last, long Found) Find(ReadOnlySpan<byte> element, long most, List<ListRange>? removed = null)
     {
         var isFromEnd = most < 0;
-        var (nearest, farthest, found) = (0L, 0L, 0L);
+        var (first, last, found) = (Count, -1L, 0L);
         most = most == 0 ? long.MaxValue : Math.Abs(most);
         using var elements = Scan(0, Count, isFromEnd);
-        for (var passed = 0L; found < most && elements.MoveNext(); passed++)
+        for (var steps = 0L; found < most && elements.MoveToValue(element, ref steps); found++)
         {
-            if (elements.Value.SequenceEqual(element))
+            var index = isFromEnd ? Count - steps : steps - 1;
+            (first, last) = (Math.Min(first, index), Math.Max(last, index));
+            if (removed is not null)
             {
-                nearest = found == 0 ? passed : nearest;
-                farthest = passed;
-                found++;
+                AddRemoved(removed, index);
             }
         }
 
-        return isFromEnd ? (Count - 1 - farthest, Count - 1 - nearest, found) : (nearest, farthest, found);
-    }
-
-    private void RemoveEnds(long first, long last)
-    {
-        RemoveEnd(last, isFront: false);
-        RemoveEnd(first, isFront: true);
-    }
-
-    private void RemoveEnd(long count, bool isFront)
-    {
-        Span<byte> name = stackalloc byte[sizeof(long)];
-        using var run = _items.BeginRun(Element);
-        for (; count > 0; count--)
+        if (isFromEnd)
         {
-            _items.DeleteKnown(Element, NameOf(name, isFront ? 0 : Count - 1));
-            SetFirst(isFront ? _first + 1 : _first);
+            removed?.Reverse();
         }
+
+        return (first, last, found);
     }
 
-    private void SetFirst(long position)
+    private readonly void AddRemoved(List<ListRange> removed, long index)
     {
-        _first = position;
-        BinaryPrimitives.WriteInt64BigEndian(_items.Metadata, _first);
+        var gap = removed is [.., var nearest] ? Math.Max(index - nearest.To, nearest.From - 1 - index) : 0;
+        PayForNeighbors(gap);
+        Meter.RemoveItem(sizeof(long));
+        if (gap == 0 && removed is [.., var joined])
+        {
+            removed[^1] = new ListRange(Math.Min(joined.From, index), Math.Max(joined.To, index + 1));
+        }
+        else
+        {
+            removed.Add(new ListRange(index, index + 1));
+        }
     }
 }
 

@@ -43,11 +43,12 @@ internal sealed unsafe class BufferItems
     public RangeList Ranges { get; }
 
     /// <param name="isNew">The collection has no item of this name.</param>
-    public void Put(ulong sequence, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
+    /// <param name="room">See <see cref="BufferVersion.Room"/>.</param>
+    public void Put(ulong sequence, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew, int room = 0)
     {
         var place = Locate(name);
         var key = place.Key;
-        _writer.Put(key, sequence, value);
+        _writer.Put(key, sequence, value, room: room);
         Link(place);
 
         // A lower layer may have an item that a range tombstone hides, and that tombstone may be taken back.

@@ -56,11 +56,12 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
         return copy;
     }
 
-    /// <summary>Writes over the key's newest value where <c>TryGetOwn</c> gives it, and it has the tag, the expiry, and the length or room for the new one.</summary>
+    /// <summary>Writes over the key's newest value where <c>TryGetOwn</c> gives it, and it has the length or room for the new one. A head keeps its tag and expiry.</summary>
     public bool TryOverwrite(ulong published, int table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
     {
         var found = index.Find(table, key, hash);
-        if (!TryGetOwn(published, found, out var own) || own[0] != value[0] || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))
+        var isHead = table != Tables.Items;
+        if (!TryGetOwn(published, found, out var own) || (isHead && (own[0] != value[0] || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))))
         {
             return false;
         }
@@ -79,7 +80,11 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
         }
 
         Overwrite(own, value);
-        Large.NoteHead(found);
+        if (isHead)
+        {
+            Large.NoteHead(found);
+        }
+
         return true;
     }
 

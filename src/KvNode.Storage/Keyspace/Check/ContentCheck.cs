@@ -92,7 +92,7 @@ internal sealed class ContentCheck(
                 }
             }
 
-            if (ValueHead.CollectionId(stored) is var id && id != 0 && !_collections.TryAdd(id, ValueHead.ItemCount(stored)))
+            if (ValueHead.CollectionId(stored) is var id && id != 0 && !_collections.TryAdd(id, ValueHead.RecordCount(stored)))
             {
                 findings.Add($"collection {id} has two keys, one of them {KeyText.Show(cursor.Key)}");
             }
@@ -100,6 +100,11 @@ internal sealed class ContentCheck(
             if (ValueHead.IsInChunks(stored))
             {
                 _lengths[id] = StringChunks.LengthOf(stored);
+            }
+
+            if (ValueHead.HasPieces(stored) && !ListCheck.IsSound(reader, stored))
+            {
+                findings.Add($"key {KeyText.Show(cursor.Key)} has a list whose pieces are missing, malformed, or not as long as it says");
             }
 
             if (ValueHead.IsCompressed(stored) && !CompressedText.IsSound(ValueHead.Payload(stored)))

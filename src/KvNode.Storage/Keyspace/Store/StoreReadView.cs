@@ -98,7 +98,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         {
             var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default, Layouts);
             var (items, size) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, head.Layout, DiskSizes.WalkedItemsMax);
-            var scale = items == 0 ? 0 : (double)ValueHead.ItemCount(stored) / items;
+            var scale = items == 0 ? 0 : (double)ValueHead.RecordCount(stored) / items;
             return head.Size + new RecordSize((long)(size.Counted * scale), (long)(size.Stored * scale));
         }
         catch (IOException e) when (Survives(e))

@@ -65,7 +65,8 @@ public ref struct Collection
             _id = ValueHead.CollectionId(stored);
             Items = ValueHead.ItemCount(stored);
             _inline = ValueHead.IsInline(stored) ? new InlineItems(_layout, stored) : default;
-            ValueHead.Metadata(stored, _layout).CopyTo(_metadata);
+            HasPieces = ValueHead.HasPieces(stored);
+            (HasPieces ? stored[^StoredMetadata.Length..] : ValueHead.Metadata(stored, _layout)).CopyTo(_metadata);
             Order = ValueHead.Order(stored, _layout);
         }
     }
@@ -109,6 +110,19 @@ public ref struct Collection
 
     /// <summary>Its <see cref="StoredOrder"/>; empty: it has none. The type makes it fit the members before <see cref="Save"/>. No walk follows it.</summary>
     public ReadOnlySpan<byte> Order { get; set; }
+
+    /// <summary>0: it has no records.</summary>
+    internal readonly ulong Id => _id;
+
+    /// <summary>It is a list whose records only <see cref="ListItems"/> understands.</summary>
+    internal bool HasPieces { get; set; }
+
+    /// <summary>The <see cref="ListShape"/> of such a list.</summary>
+    [UnscopedRef]
+    internal Span<byte> Shape => _metadata[_layout.MetadataBytes..];
+
+    [UnscopedRef]
+    private Span<byte> StoredMetadata => _metadata[..(_layout.MetadataBytes + (HasPieces ? ListShape.Bytes : 0))];
 
     private readonly IItemWatcher? ItemWatcher => _layout.ReportsItems ? Writer().Watcher as IItemWatcher : null;
 
@@ -402,9 +416,7 @@ public ref struct Collection
             writer.Removal.Delete(_id, kind, name);
         }
 
-        Items--;
-        _isChanged = true;
-        _isNewToWatcher |= Items == 0;
+        CountItems(-1);
         ItemWatcher?.DeleteItem(Watched, kind, member);
     }
 
@@ -535,7 +547,7 @@ public ref struct Collection
         else
         {
             MoveToRecords(writer);
-            writer.PutHead(_key, _info, _id, Items, Metadata, Order, isAmended: _hasExisted);
+            writer.PutHead(_key, _info, _id, Items, StoredMetadata, Order, isAmended: _hasExisted);
         }
 
         ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
@@ -558,6 +570,26 @@ public ref struct Collection
         _isChanged = false;
         Writer().StoreHead(_key, _info, _id, Items, Metadata, Order);
         ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
+    }
+
+    /// <summary>Items have come or gone.</summary>
+    internal void CountItems(long change)
+    {
+        Items += change;
+        _isChanged = true;
+        _isNewToWatcher |= Items == 0;
+    }
+
+    /// <summary>The head will probably keep its items if it gets so many more, of so many bytes.</summary>
+    internal readonly bool KeepsInline(int count, int bytes) => _inline.IsPresent && Items + count <= StoreLimits.WholeInlineItemsMax
+        && _inline.Bytes.Length + bytes <= (bytes >= _inline.Bytes.Length ? InlineRoom(Writer()) : StoreLimits.InlineBytesMax);
+
+    /// <summary>Gives an inline collection an id. The caller stores its items anew.</summary>
+    internal void DropInlineItems()
+    {
+        var writer = Writer();
+        writer.Drafts.Return(_inline.Draft);
+        (_id, _inline) = (writer.TakeCollectionId(), default);
     }
 
     private static MergedCursor ScanId(KeyspaceView view, ulong id)
@@ -604,7 +636,7 @@ public ref struct Collection
     }
 
     /// <summary>Makes records of inline items, if it has such. Nothing counts this work: another node may have records already.</summary>
-    private void MoveToRecords(WriteView writer)
+    internal void MoveToRecords(WriteView writer)
     {
         if (!_inline.IsPresent)
         {
@@ -631,7 +663,7 @@ public ref struct Collection
     {
         _ = writer.RemoveSilently(_key);
         writer.Drafts.Return(_inline.Draft);
-        (_id, _inline) = (0, default);
+        (_id, _inline, HasPieces) = (0, default, false);
         Order = default;
         _indexedMs = _indexedMs == 0 ? 0 : writer.NoteItemTimes(writer.Table, _key, expireAtMs: 0, default, _indexedMs);
     }

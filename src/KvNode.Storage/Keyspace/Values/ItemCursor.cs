@@ -12,6 +12,7 @@ public sealed class ItemCursor : IDisposable
     private readonly InlineCursor? _inline;
     private readonly KeyspaceView? _view;
     private readonly ListedMembers? _listed;
+    private readonly ListCursor? _pieces;
     private int _place = -1;
     private WorkMeter? _meter;
     private long _stepsLost;
@@ -37,6 +38,8 @@ public sealed class ItemCursor : IDisposable
 
     internal ItemCursor(ListedMembers listed) => _listed = listed;
 
+    internal ItemCursor(ListCursor pieces, WorkMeter meter) => (_pieces, _meter) = (pieces, meter);
+
     private ItemCursor(KeyspaceView view) => (_view, _inline) = (view, new InlineCursor());
 
     internal static ItemCursor Empty { get; } = new(null, 0, null);
@@ -59,7 +62,7 @@ public sealed class ItemCursor : IDisposable
     public int ValueLength => _documentLayers is null ? Value.Length : Document.Length;
 
     /// <summary>The whole walk is known to be short, so it needs no pause. Nodes differ in this.</summary>
-    public bool IsShort => _records is null;
+    public bool IsShort => _records is null && _pieces is null;
 
     private StringValue Document => StringValue.OfItem(_documentLayers!, ValueLayout.DocumentTag, _records!.Stored);
 
@@ -67,9 +70,13 @@ public sealed class ItemCursor : IDisposable
 
     private bool IsDue => _times is not null && _times.TryGet(Name, out var time) && ItemTimes.ReadNumber(time) <= _clockMs;
 
-    private ReadOnlySpan<byte> NameInMemory => _inline is null ? _listed!.NameAt(_place) : _inline.Name;
+    private ReadOnlySpan<byte> NameInMemory => _inline is null ? NameInList : _inline.Name;
 
-    private ReadOnlySpan<byte> ValueInMemory => _inline is null ? _listed!.ValueAt(_place) : _inline.Value;
+    private ReadOnlySpan<byte> ValueInMemory => _inline is null ? ValueInList : _inline.Value;
+
+    private ReadOnlySpan<byte> NameInList => _pieces is null ? _listed!.NameAt(_place) : _pieces.Name;
+
+    private ReadOnlySpan<byte> ValueInList => _pieces is null ? _listed!.ValueAt(_place) : _pieces.Value;
 
     /// <summary>Opens a walk over inline items of a kind.</summary>
     internal static ItemCursor Over(KeyspaceView view, in InlineItems items, byte kind, scoped in KeyRange names)
@@ -125,6 +132,26 @@ public sealed class ItemCursor : IDisposable
         return true;
     }
 
+    /// <summary>Goes to the next item that has this value; false at the end. The charge is that of each <see cref="MoveNext"/>.</summary>
+    /// <param name="steps">Grows by the number of these calls.</param>
+    public bool MoveToValue(ReadOnlySpan<byte> value, ref long steps)
+    {
+        while (true)
+        {
+            steps += _pieces?.PassOthers(value, _meter!) ?? 0;
+            if (!MoveNext())
+            {
+                return false;
+            }
+
+            steps++;
+            if (Value.SequenceEqual(value))
+            {
+                return true;
+            }
+        }
+    }
+
     /// <summary>Goes to the next item, deleted ones included, as <see cref="KeyCursor.Step"/> does.</summary>
     public bool Step()
     {
@@ -174,6 +201,7 @@ public sealed class ItemCursor : IDisposable
         _place = -1;
         _listed?.Dispose();
         _records?.Dispose();
+        _pieces?.Dispose();
         _times?.Dispose();
         if (_inline is not null)
         {
@@ -193,7 +221,7 @@ public sealed class ItemCursor : IDisposable
     {
         if (_inline is null)
         {
-            return _listed is not null && ++_place < _listed.Count;
+            return _pieces is null ? _listed is not null && ++_place < _listed.Count : MoveInPieces(_pieces);
         }
 
         while (_inline.MoveNext())
@@ -240,6 +268,18 @@ public sealed class ItemCursor : IDisposable
         {
             ChargeVisit();
         }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool MoveInPieces(ListCursor pieces)
+    {
+        var isThere = pieces.MoveNext();
+        if (isThere && _meter!.IsOn)
+        {
+            _meter.Visit((long)sizeof(long) + pieces.ValueLength);
+        }
+
+        return isThere;
     }
 
     private void ChargeVisit() => _meter!.Visit((long)Name.Length + (_inline is null && _documentLayers is null ? _records!.StoredHead.Length : ValueLength));

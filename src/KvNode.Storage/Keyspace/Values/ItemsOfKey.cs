@@ -9,6 +9,9 @@ public readonly struct ItemsOfKey
     private readonly InlineItems _inline;
     private readonly bool _hasDueMembers;
 
+    // The head of a list in pieces; else null.
+    private readonly byte[]? _listHead;
+
     /// <param name="stored">The key's value; empty when there is none.</param>
     internal ItemsOfKey(KeyspaceView view, ReadOnlySpan<byte> stored)
     {
@@ -23,6 +26,7 @@ public readonly struct ItemsOfKey
             CountWithoutTimes = ValueHead.CountWithoutTimes(stored);
             HasOrder = ValueHead.HasOrder(stored);
             _hasDueMembers = view.HasDueItems(stored);
+            _listHead = ValueHead.HasPieces(stored) ? stored.ToArray() : null;
         }
     }
 
@@ -43,8 +47,15 @@ public readonly struct ItemsOfKey
     internal KeyspaceView View => _view;
 
     /// <summary>Walks all items. If the layout has several kinds, the kind of an item stands before its name.</summary>
-    public ItemCursor Scan() =>
-        _inline.IsPresent ? ItemCursor.OverAll(_view, _inline) : _id == 0 ? ItemCursor.Empty : Collection.ScanAll(_view, _id, _view.Layouts[Kind]);
+    public ItemCursor Scan()
+    {
+        if (_id == 0)
+        {
+            return _inline.IsPresent ? ItemCursor.OverAll(_view, _inline) : ItemCursor.Empty;
+        }
+
+        return _listHead is null ? Collection.ScanAll(_view, _id, _view.Layouts[Kind]) : new ItemCursor(ListCursor.OverAll(_view, _listHead), _view.Meter);
+    }
 
     /// <summary>Walks the items of the kind <see cref="Collection.Member"/>, by default in ascending byte order.</summary>
     public ItemCursor Members(in KeyRange names = default) =>

@@ -131,6 +131,18 @@ public sealed class WorkMeter
     /// <summary>A walk meets live keys or items, with so many bytes together.</summary>
     public void Visit(long bytes, long count = 1) => Charge((count * VisitPrice) + (bytes / BytesPerUnit));
 
+    /// <summary>The same, unless it would exceed the budget.</summary>
+    internal bool TryVisit(long bytes, long count)
+    {
+        var isWithin = Work + (count * VisitPrice) + (bytes / BytesPerUnit) <= _workMax;
+        if (isWithin)
+        {
+            Visit(bytes, count);
+        }
+
+        return isWithin;
+    }
+
     /// <summary>Keys or items are stored or deleted, with so many bytes together.</summary>
     public void Write(long bytes, long count = 1)
     {

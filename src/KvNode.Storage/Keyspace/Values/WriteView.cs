@@ -127,6 +127,8 @@ public sealed class WriteView : KeyspaceView
 
     internal ItemRemoval Removal { get; }
 
+    internal ListEditor Lists => field ??= new ListEditor(this);
+
     /// <summary>Null: the writes of this batch are not counted.</summary>
     internal BatchSizes? Sizes { get; private set; }
 
@@ -434,6 +436,7 @@ public sealed class WriteView : KeyspaceView
         else
         {
             payload.CopyTo(copy);
+            using var paid = ValueHead.HasPieces(stored) ? ListEditor.PayForCopy(this, stored) : default;
             ValueHead.WriteCollectionId(copy, Collection.CopyItems(this, ValueHead.CollectionId(stored), ValueHead.Kind(stored)));
             payload = copy;
         }
@@ -686,6 +689,10 @@ public sealed class WriteView : KeyspaceView
     /// <summary>An item to change in place, if nobody can need its present value any more.</summary>
     internal bool TryGetOwnItem(scoped ReadOnlySpan<byte> name, out Span<byte> value) =>
         Layers.Top.Writer.TryGetOwn(_published, Tables.Items, name, KeyHash.Of(Tables.Items, name), out value);
+
+    /// <summary>Writes over such an item, if it has the length or the room.</summary>
+    internal bool TryOverwriteItem(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value) =>
+        Layers.Top.Writer.TryOverwrite(_published, Tables.Items, name, KeyHash.Of(Tables.Items, name), value);
 
     /// <summary>Stores a whole string. The caller has called <see cref="BeginPut"/>, and charges the meter.</summary>
     internal void PutWhole(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs)

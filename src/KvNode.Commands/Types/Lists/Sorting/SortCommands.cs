@@ -164,10 +164,9 @@ internal static class SortCommands
 
         _ = cx.Db.Remove(cx.Args[options.StoreAt]);
         using var target = cx.Db.List(cx.Args[options.StoreAt]);
-        using var fill = cx.Db.Fill();
         for (var i = 0; i < values.Count; i++)
         {
-            target.Push(values[i], isFront: false);
+            target.Gather(values[i], isFront: false);
         }
 
         cx.Db.NameChanges(values.Count);
