@@ -13,6 +13,9 @@ internal readonly record struct Pause;
 
 internal static class LongReplies
 {
+    // A step of a walk over items ends when it has written so many bytes.
+    private const int StepBytes = 1024;
+
     extension(LongReply reply)
     {
         /// <summary>Writes the whole reply.</summary>
@@ -39,9 +42,16 @@ internal static class LongReplies
     }
 
     /// <summary>Writes the names of items, their values, or both.</summary>
+    /// <param name="count">Of the items. A reply that may not have so many fails before the first, and its command runs again where it may.</param>
     /// <returns>The rest, as <see cref="LongReply"/> does.</returns>
-    public static IEnumerator<Pause>? Write(RespWriter reply, ItemCursor items, bool hasNames, bool hasValues)
+    public static IEnumerator<Pause>? Write(RespWriter reply, ItemCursor items, long count, bool hasNames, bool hasValues)
     {
+        if (count > reply.ItemsMax)
+        {
+            items.Dispose();
+            throw new ReplyTooLargeException(reply.ItemsMax);
+        }
+
         if (!items.IsShort)
         {
             return WriteInSteps(reply, items, hasNames, hasValues);
@@ -49,10 +59,7 @@ internal static class LongReplies
 
         using (items)
         {
-            while (items.MoveNext())
-            {
-                WriteItem(reply, items, hasNames, hasValues);
-            }
+            _ = WriteSome(reply, items, hasNames, hasValues, bytes: int.MaxValue);
         }
 
         return null;
@@ -62,24 +69,35 @@ internal static class LongReplies
     {
         using (items)
         {
-            while (items.MoveNext())
+            while (WriteSome(reply, items, hasNames, hasValues, StepBytes))
             {
-                WriteItem(reply, items, hasNames, hasValues);
                 yield return default;
             }
         }
     }
 
-    private static void WriteItem(RespWriter reply, ItemCursor items, bool hasNames, bool hasValues)
+    /// <returns>True: it has written so many bytes, and more items may follow.</returns>
+    private static bool WriteSome(RespWriter reply, ItemCursor items, bool hasNames, bool hasValues, int bytes)
     {
-        if (hasNames)
+        var start = reply.Length;
+        while (items.MoveNext())
         {
-            reply.Bulk(items.Name);
+            if (hasNames)
+            {
+                reply.Bulk(items.Name);
+            }
+
+            if (hasValues)
+            {
+                reply.Bulk(items.Value);
+            }
+
+            if (reply.Length - start >= bytes)
+            {
+                return true;
+            }
         }
 
-        if (hasValues)
-        {
-            reply.Bulk(items.Value);
-        }
+        return false;
     }
 }

@@ -253,16 +253,17 @@ internal static class HashCommands
             return null;
         }
 
+        var count = hash.Count;
         if (hasNames && hasValues)
         {
-            cx.Reply.MapHeader(hash.Count);
+            cx.Reply.MapHeader(count);
         }
         else
         {
-            cx.Reply.ArrayHeader(hash.Count);
+            cx.Reply.ArrayHeader(count);
         }
 
-        return LongReplies.Write(cx.Reply, hash.ScanInOrder(), hasNames, hasValues);
+        return LongReplies.Write(cx.Reply, hash.ScanInOrder(), count, hasNames, hasValues);
     }
 
     private static long EstimateDraw(CommandArgs args, KeyspaceView db)

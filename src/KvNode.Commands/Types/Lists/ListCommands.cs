@@ -233,7 +233,7 @@ internal static class ListCommands
 
         var (first, count) = Between(start, stop, list.Count);
         cx.Reply.ArrayHeader(count);
-        return LongReplies.Write(cx.Reply, list.Scan(first, count), hasNames: false, hasValues: true);
+        return LongReplies.Write(cx.Reply, list.Scan(first, count), count, hasNames: false, hasValues: true);
     }
 
     private static void Index(ref ReadContext cx)

@@ -110,7 +110,7 @@ internal static class SetAlgebraCommands
         }
 
         cx.Reply.SetHeader(members.Count);
-        LongReplies.Write(cx.Reply, members.Walk(), hasNames: true, hasValues: false)?.WriteAll();
+        LongReplies.Write(cx.Reply, members.Walk(), members.Count, hasNames: true, hasValues: false)?.WriteAll();
         return true;
     }
 

@@ -205,7 +205,7 @@ internal static class SetCommands
         }
 
         cx.Reply.SetHeader(set.Count);
-        return LongReplies.Write(cx.Reply, set.ScanInOrder(), hasNames: true, hasValues: false);
+        return LongReplies.Write(cx.Reply, set.ScanInOrder(), set.Count, hasNames: true, hasValues: false);
     }
 
     private static long EstimateDraw(CommandArgs args, KeyspaceView db)
