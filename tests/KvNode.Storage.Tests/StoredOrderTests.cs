@@ -1,3 +1,5 @@
+using System.Globalization;
+using System.Text;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -19,6 +21,23 @@ public sealed class StoredOrderTests
 
         static string Descending(int count) =>
             Convert.ToHexString(StoredOrder.Write(new byte[StoredOrder.BytesMax], [.. Enumerable.Range(0, count).Reverse().Select(static rank => (ushort)rank)]));
+    }
+
+    [Theory]
+    [InlineData(long.MinValue, long.MinValue + 1, -100L, -99L, -12L, -10L, -9L, -1L, 0L, 2L, 9L, 10L, 19L, 100L, long.MaxValue)]
+    [InlineData(-20L, -3L)]
+    [InlineData(3L, 20L)]
+    public void IntegersAscend(params long[] numbers)
+    {
+        var texts = Array.ConvertAll(numbers, static number => number.ToString(CultureInfo.InvariantCulture));
+        using var members = ListedMembers.Rent();
+        foreach (var text in texts.Order(StringComparer.Ordinal))
+        {
+            members.Append(Encoding.ASCII.GetBytes(text), value: default);
+        }
+
+        members.Arrange(StoredOrder.ByNumber);
+        Assert.Equal(texts, Enumerable.Range(0, members.Count).Select(place => Encoding.ASCII.GetString(members.NameAt(place))));
     }
 
     [Theory]

@@ -20,7 +20,11 @@ internal abstract unsafe class BufferCursor
     /// <summary>The buffer says nothing about this key, so the layers below decide.</summary>
     public bool IsUndone => _version == null;
 
-    public bool IsTombstone => IsUndone || _version->Length == BufferVersion.Tombstone;
+    public bool IsTombstone
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => IsUndone || _version->Length == BufferVersion.Tombstone;
+    }
 
     public ulong Sequence => _version->Sequence;
 
@@ -70,6 +74,7 @@ internal sealed unsafe class ItemListCursor(BufferKey* list, ulong sequence) : B
 
     public override bool MovePrevious() => Current != null && StandBackward(Before(Current));
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool StandForward(BufferKey* key)
     {
         for (; key != null; key = BufferKey.Next(key))

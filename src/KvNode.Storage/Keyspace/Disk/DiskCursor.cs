@@ -328,23 +328,22 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 
     public bool MovePrevious() => _place == Place.Record ? StepBackward() : Lose();
 
-    /// <summary>Verifies the next records of the leaf, and goes to the last of them. The run is empty where a checksum is not all that has to be verified.</summary>
-    /// <inheritdoc cref="LeafRun(Page, int, int, int, ReadOnlySpan{byte}, long)" path="/param"/>
-    public LeafRun TakeRun(int direction, int most, ReadOnlySpan<byte> bound, long clockMs)
+    /// <summary>Fills a run that has ended with the next records of the leaf, and goes to the last of them. It takes none where a checksum is not all that
+    /// has to be verified. The other parameters are those of <see cref="LeafRun.Take"/>.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void Fill(ref LeafRun run, int direction, int most, ReadOnlySpan<byte> bound, long clockMs)
     {
         if (!IsPlain || _reader.UnsharedBytesMax < LeafRun.RecordBytesMax)
         {
-            return default;
+            return;
         }
 
-        var run = new LeafRun(_keys.Leaf, _keys.Index, direction, most, bound, clockMs);
+        run.Take(_keys.Leaf, _keys.Index, direction, most, bound, clockMs);
         if (run.Left > 0)
         {
             _keys.MoveInLeaf(direction * run.Left);
             _verified = Verified.All;
         }
-
-        return run;
     }
 
     /// <summary>Gives the cursor back to its reader for reuse.</summary>

@@ -11,28 +11,39 @@ internal struct LeafRun
     /// <summary>A walk that only counts would lose time if it verified longer records as it passes them.</summary>
     public const int RecordBytesMax = 256;
 
-    private readonly Page _leaf;
-    private readonly int _direction;
+    private Page _leaf;
+    private int _direction;
     private int _index;
+
+    /// <summary>The records that are still to come.</summary>
+    public int Left { readonly get; private set; }
+
+    /// <summary>None before the first move.</summary>
+    public Node Current { readonly get; private set; }
+
+    /// <summary>No further run can follow, because the leaf ends here or its next record does not belong into one.</summary>
+    public bool IsLast { readonly get; private set; }
 
     /// <summary>Takes the records that follow an index.</summary>
     /// <param name="direction">1 or -1.</param>
     /// <param name="bound">The run ends before this key; empty: there is none.</param>
     /// <param name="clockMs">It ends before a key that has expired by this time; 0: the records have no times.</param>
-    public LeafRun(Page leaf, int index, int direction, int most, ReadOnlySpan<byte> bound, long clockMs)
+    public void Take(Page leaf, int index, int direction, int most, ReadOnlySpan<byte> bound, long clockMs)
     {
-        most = Math.Min(most, direction > 0 ? leaf.Count - 1 - index : index);
+        var countMax = Math.Min(most, direction > 0 ? leaf.Count - 1 - index : index);
         var count = 0;
-        for (var at = index + direction; count < most; count++, at += direction)
+        for (var at = index + direction; count < countMax; count++, at += direction)
         {
             var node = leaf[at];
-            if (node.HasOwnPages || (uint)node.ValueBytes > RecordBytesMax || node.Key.Length > Layout.ShortKeyBytesMax
-                || (!bound.IsEmpty && NameOrder.Compare(node.Key, bound) * direction >= 0))
+            var key = node.Key;
+            if (node.HasOwnPages || (uint)node.ValueBytes > RecordBytesMax || key.Length > Layout.ShortKeyBytesMax
+                || (!bound.IsEmpty && NameOrder.Compare(key, bound) * direction >= 0))
             {
                 break;
             }
 
-            if (!RecordChecksum.Matches(node.Key, node.InlineValue) || (clockMs != 0 && ValueHead.IsDue(node.InlineValue, clockMs)))
+            var record = node.InlineValue;
+            if (!RecordChecksum.Matches(key, record) || (clockMs != 0 && ValueHead.IsDue(record, clockMs)))
             {
                 break;
             }
@@ -42,13 +53,8 @@ internal struct LeafRun
         _index = index;
         _direction = direction;
         Left = count;
+        IsLast = count < most;
     }
-
-    /// <summary>The records that are still to come.</summary>
-    public int Left { readonly get; private set; }
-
-    /// <summary>None before the first move.</summary>
-    public Node Current { readonly get; private set; }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool MoveNext()

@@ -100,7 +100,7 @@ internal sealed class MergedCursor(
     public ReadOnlySpan<byte> StoredHead
     {
         [MethodImpl(MethodImplOptions.AggressiveInlining)]
-        get => _run.Current.Exists || _current != Layer.Disk ? Stored : _disk!.StoredHead;
+        get => _run.Current.Exists || _current != Layer.Disk ? Stored : ReadHead();
     }
 
     public bool MoveNext()
@@ -119,7 +119,12 @@ internal sealed class MergedCursor(
     /// <summary>Goes to the next key that any layer knows, live or not. It leaves out stretches that are known to have no live one.</summary>
     public bool Step()
     {
-        if (TryStepInRun() || (TryBeginRun() && TryStepInRun()))
+        if (_run.Left == 0 && _standing == Layer.Disk && !_run.IsLast)
+        {
+            BeginRun();
+        }
+
+        if (TryStepInRun())
         {
             return true;
         }
@@ -160,12 +165,11 @@ internal sealed class MergedCursor(
     }
 
     /// <summary>A run may follow a live record that only the disk has. It ends before the end of the range, and before the next key of any buffer.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private bool TryBeginRun()
+    private void BeginRun()
     {
-        if (_standing != Layer.Disk || !IsLive || Ranges is not null || _hasDoubts)
+        if (!IsLive || Ranges is not null || _hasDoubts)
         {
-            return false;
+            return;
         }
 
         ReadOnlySpan<byte> bound = _descending ? _start : _end;
@@ -179,9 +183,8 @@ internal sealed class MergedCursor(
             bound = _top!.Key;
         }
 
-        _run = _disk!.TakeRun(_direction, _runRecords, bound, _dead.ClockMs);
+        _disk!.Fill(ref _run, _direction, _runRecords, bound, _dead.ClockMs);
         _runRecords = Math.Min(_runRecords + _run.Left, RunRecordsMax);
-        return true;
     }
 
     /// <summary>Moves the layers past the current key, and stands on the nearest key of any of them.</summary>
@@ -217,6 +220,7 @@ internal sealed class MergedCursor(
         return isFound;
     }
 
+    [MethodImpl(MethodImplOptions.NoInlining)]
     private ReadOnlySpan<byte> ReadKey()
     {
         if (_current == Layer.Disk)
@@ -227,7 +231,11 @@ internal sealed class MergedCursor(
         return KeyOf(_current);
     }
 
+    [MethodImpl(MethodImplOptions.NoInlining)]
     private ReadOnlySpan<byte> ReadStored() => _current == Layer.Disk ? _disk!.Stored : BufferOf(_current).Value;
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ReadOnlySpan<byte> ReadHead() => _disk!.StoredHead;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool IsSurelyLive()

@@ -68,7 +68,7 @@ public sealed class ItemCursor : IDisposable
 
     private ReadOnlySpan<byte> DocumentText => Document.IsWhole ? _records!.Stored : _decoded ??= Document.ToArray();
 
-    private bool IsDue => _times is not null && _times.TryGet(Name, out var time) && ItemTimes.ReadNumber(time) <= _clockMs;
+    private bool IsDue => _times is not null && IsTimePast();
 
     private ReadOnlySpan<byte> NameInMemory => _inline is null ? NameInList : _inline.Name;
 
@@ -282,5 +282,8 @@ public sealed class ItemCursor : IDisposable
         return isThere;
     }
 
+    private bool IsTimePast() => _times!.TryGet(Name, out var time) && ItemTimes.ReadNumber(time) <= _clockMs;
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
     private void ChargeVisit() => _meter!.Visit((long)Name.Length + (_inline is null && _documentLayers is null ? _records!.StoredHead.Length : ValueLength));
 }

@@ -154,7 +154,7 @@ public sealed class ListedMembers : IDisposable
         IsByNumber = StoredOrder.IsByNumber(order);
         if (IsByNumber)
         {
-            SortByNumber(Count);
+            ArrangeByNumber();
             return;
         }
 
@@ -255,6 +255,39 @@ public sealed class ListedMembers : IDisposable
         }
 
         return new Member(at, name.Length, value.Length);
+    }
+
+    /// <summary>Integers of one sign and one length ascend in byte order, and negative ones descend. So it counts the lengths, and parses no number.</summary>
+    private void ArrangeByNumber()
+    {
+        const int TextBytesMax = 20;
+        var negatives = 0;
+        while (negatives < Count && NameOf(negatives).StartsWith((byte)'-'))
+        {
+            negatives++;
+        }
+
+        // The next place for each group of members. The longest negative numbers are the first group.
+        Span<int> next = stackalloc int[(2 * TextBytesMax) + 2];
+        next.Clear();
+        for (var rank = 0; rank < Count; rank++)
+        {
+            next[GroupOf(rank) + 1]++;
+        }
+
+        for (var group = 1; group < next.Length; group++)
+        {
+            next[group] += next[group - 1];
+        }
+
+        var places = CollectionsMarshal.AsSpan(_places);
+        for (var i = 0; i < places.Length; i++)
+        {
+            var rank = i < negatives ? negatives - 1 - i : i;
+            places[next[GroupOf(rank)]++] = (ushort)rank;
+        }
+
+        int GroupOf(int rank) => TextBytesMax + (Math.Min(_members[rank].NameBytes, TextBytesMax) * (rank < negatives ? -1 : 1));
     }
 
     private void ShiftRanks(int first, int change)

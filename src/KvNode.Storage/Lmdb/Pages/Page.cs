@@ -66,6 +66,7 @@ internal readonly unsafe struct Page(byte* start)
         }
 
         var rest = ((long)pageBytes * pageBytes) - ((long)NodesBegin * NodesBegin);
+        var isLeaf = IsLeaf;
         for (var i = Count - 1; i >= 0; i--)
         {
             var node = this[i];
@@ -75,8 +76,8 @@ internal readonly unsafe struct Page(byte* start)
                 return false;
             }
 
-            var end = (offset + (IsLeaf ? node.BytesInLeaf : PageFile.NodeBytes + node.Key.Length) + 1) & ~1L;
-            if (end > pageBytes || node.Key.Length > PageFile.KeyBytesMax)
+            var end = (offset + (isLeaf ? node.BytesInLeaf : PageFile.NodeBytes + node.KeyBytes) + 1) & ~1L;
+            if (end > pageBytes || node.KeyBytes > PageFile.KeyBytesMax)
             {
                 return false;
             }
@@ -143,7 +144,13 @@ internal readonly unsafe struct Node(byte* start)
 
     public bool Exists => Start != null;
 
-    public ReadOnlySpan<byte> Key => new(Start + PageFile.NodeBytes, KeyBytes);
+    public int KeyBytes => *(ushort*)(Start + PageFile.NodeBytes - sizeof(ushort));
+
+    public ReadOnlySpan<byte> Key
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => new(Start + PageFile.NodeBytes, KeyBytes);
+    }
 
     /// <summary>Of a branch.</summary>
     public ulong Child => Unsafe.ReadUnaligned<ulong>(Start) & ((1UL << 48) - 1);
@@ -163,7 +170,11 @@ internal readonly unsafe struct Node(byte* start)
     public bool DeniesValuePages(ulong count) => Platform.IsPortable && Unsafe.ReadUnaligned<ulong>(Data + (2 * sizeof(ulong))) != count;
 
     /// <summary>The value of a node without <see cref="HasOwnPages"/>.</summary>
-    public ReadOnlySpan<byte> InlineValue => new(Data, ValueBytes);
+    public ReadOnlySpan<byte> InlineValue
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => new(Data, ValueBytes);
+    }
 
     public long BytesInLeaf => PageFile.NodeBytes + PageFile.RoomOfKey(KeyBytes) + (HasOwnPages ? PageFile.ValueLinkBytes : (long)(uint)ValueBytes);
 
@@ -171,8 +182,6 @@ internal readonly unsafe struct Node(byte* start)
     public ulong Extend(ulong route) => (route + (ulong)Start) * 0x9E3779B97F4A7C15;
 
     public void Prefetch() => CacheLine.Prefetch(Start);
-
-    private int KeyBytes => *(ushort*)(Start + PageFile.NodeBytes - sizeof(ushort));
 
     private byte* Data => Start + PageFile.NodeBytes + PageFile.RoomOfKey(KeyBytes);
 }

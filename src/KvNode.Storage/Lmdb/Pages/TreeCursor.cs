@@ -79,9 +79,14 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
     /// <returns>False: the caller must seek.</returns>
     public bool TrySeekAt(Node hint, scoped ReadOnlySpan<byte> key)
     {
+        if (reader.Borrowed is not null || NameOrder.Compare(hint.Key, key) < 0)
+        {
+            return false;
+        }
+
         var leaf = reader.File.PageOf(hint);
         var index = leaf.IndexOf(hint);
-        if (reader.Borrowed is not null || !leaf.IsPlaceOf(index, key))
+        if (!leaf.IsPlaceOf(index, key))
         {
             return false;
         }
