@@ -3,6 +3,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
+using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -99,6 +100,7 @@ internal static class KeyCommands
         var deleted = 0;
         for (var i = 1; i < cx.Args.Count; i++)
         {
+            KeyArguments.Fetch(cx.Db, cx.Args, i);
             deleted += cx.Db.Remove(cx.Args[i]) ? 1 : 0;
         }
 
@@ -150,6 +152,7 @@ internal static class KeyCommands
         var existing = 0;
         for (var i = 1; i < cx.Args.Count; i++)
         {
+            KeyArguments.Fetch(cx.Db, cx.Args, i);
             existing += cx.Db.Exists(cx.Args[i]) ? 1 : 0;
         }
 

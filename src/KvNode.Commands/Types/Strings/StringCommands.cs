@@ -106,36 +106,10 @@ internal static class StringCommands
     private static void MultiGet(ref ReadContext cx)
     {
         cx.Reply.ArrayHeader(cx.Args.Count - 1);
-        var fetchesAhead = cx.Args.Count > 2 && cx.Db.IsBeyondCaches;
         for (var i = 1; i < cx.Args.Count; i++)
         {
-            if (fetchesAhead && i % KeyspaceView.ExpectedKeysMax == 1)
-            {
-                FetchKeys(cx.Db, cx.Args, first: i);
-            }
-
+            KeyArguments.Fetch(cx.Db, cx.Args, i);
             cx.CountLookup(Write(cx.Db, cx.Args[i], cx.Reply));
-        }
-    }
-
-    /// <summary>Lets the CPU's cache misses of the next keys overlap.</summary>
-    private static void FetchKeys(KeyspaceView db, CommandArgs args, int first, int step = 1, bool isRead = true)
-    {
-        var end = Math.Min(first + (KeyspaceView.ExpectedKeysMax * step), args.Count);
-        for (var i = first; i < end; i += step)
-        {
-            db.Expect(args[i], isRead);
-        }
-
-        db.FetchExpected();
-    }
-
-    /// <summary>MSET and MSETNX call this before each key. One call in <see cref="KeyspaceView.ExpectedKeysMax"/> fetches the next ones.</summary>
-    private static void FetchPairs(in WriteContext cx, int at, bool isRead)
-    {
-        if (at % (2 * KeyspaceView.ExpectedKeysMax) == 1 && at + 2 < cx.Args.Count && cx.Db.IsBeyondCaches)
-        {
-            FetchKeys(cx.Db, cx.Args, at, step: 2, isRead);
         }
     }
 
@@ -188,7 +162,7 @@ internal static class StringCommands
     {
         for (var i = 1; i + 1 < cx.Args.Count; i += 2)
         {
-            FetchPairs(cx, i, isRead: false);
+            KeyArguments.Fetch(cx.Db, cx.Args, i, step: 2, isRead: false);
             cx.Db.SetString(cx.Args[i], cx.Args[i + 1]);
         }
 
@@ -200,7 +174,7 @@ internal static class StringCommands
     {
         for (var i = 1; i < cx.Args.Count; i += 2)
         {
-            FetchPairs(cx, i, isRead: true);
+            KeyArguments.Fetch(cx.Db, cx.Args, i, step: 2);
             if (cx.Db.Exists(cx.Args[i]))
             {
                 cx.Reply.Integer(0);
