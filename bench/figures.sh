@@ -1,20 +1,21 @@
 #!/usr/bin/env bash
 # Measures the release program, and writes docs/ratios.svg and all tables of both pages of Performance: bench/figures.sh [part...]
 #
-# It takes about an hour, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
+# It takes about an hour and a half, and needs an idle machine, root, 16 GB of memory and 65 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. If a part fails, the others still run, but no page is written.
 # A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values etcd replicated apps clients failover latency disk restart types search texts compression shards front zones large
+# With names, it measures and writes only these parts: values etcd replicated apps wide clients failover latency disk restart types search texts compression shards front zones large
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   REDIS= VALKEY= KVROCKS= ETCD=    the peers; without them, micromamba installs conda-forge's
 #   GARNET=                          without it, dotnet installs the tool garnet-server
+#   WIDE=                            a file with the output of bench/wide.sh, which the part "wide" takes in place of a run
 set -euo pipefail
 # shellcheck source=tests/tools.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values etcd replicated apps clients failover latency disk restart types search texts compression shards front zones large"
+all_parts="values etcd replicated apps wide clients failover latency disk restart types search texts compression shards front zones large"
 parts=${*:-$all_parts}
 pages=(docs/performance.md docs/reference/performance.md)
 failed=''
@@ -35,6 +36,8 @@ measure_all() {
     measure etcd bench/run.sh cluster
     measure replicated BASELINE= REPS=1 bench/replicated.sh
     measure apps BASELINE= REPS=2 PERCENT=50 bench/apps.sh
+    [ -z "${WIDE:-}" ] || cp "$WIDE" "$outputs/wide.md"
+    measure wide BASELINE= VIA= bench/wide.sh
     measure clients BASELINE= bench/clients.sh
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
     measure latency SERVERS="valkey kvnode replicated cluster" KEYS=250000 RUNS=2 STEADY_SECONDS=10 bench/latency.sh steady snapshot
@@ -96,6 +99,12 @@ write_part() { # part
             table values 1 | awk -f bench/ratios.awk >"$outputs/docs/ratios.svg"
             ;;
         apps | clients | search | texts | front | zones) table "$1" 1 | place "$1" ;;
+        wide)
+            ! grep -q '^## Failed' "$outputs/wide.md" || die 70 "some loads of the part wide have failed"
+            table wide 1 "1 4 5 6" | sed -n 1,12p | place wide-worst
+            table wide 2 "1 2 3" | place wide-families
+            table wide 3 "1 2 3" | place wide-classes
+            ;;
         etcd) table etcd 1 "1 4" | place etcd ;;
         replicated)
             table replicated 1 "1 2 3 4 5 6 7" | place replicated
@@ -106,7 +115,7 @@ write_part() { # part
         disk) table disk 1 "1 2 3 4 5 7 10" | place disk ;;
         restart) table restart 1 "1 4 6" | place restart ;;
         large)
-            table large 1 "1 2 3" "flushes|failed requests . 0 . 0 |worst|(GET|100|APPEND): peak|(100|APPEND): KiB" |
+            table large 1 "1 2 3 4" "flushes|failed requests . 0 . 0 . 0 |worst|(GET|100|APPEND): peak|(100|APPEND): KiB" |
                 sed -E '/requests a second/s/\.[0-9]+//g' | place large
             ;;
         types)
@@ -142,7 +151,7 @@ need_peers() {
         need_oracle ETCD etcd 3.4 || true
         peers+=(ETCD)
     fi
-    [[ $parts != *values* ]] || need_garnet 2.2.13 || die 69 "dotnet could not install Garnet: set GARNET to its program"
+    [[ ! $parts =~ values|large ]] || need_garnet 2.2.13 || die 69 "dotnet could not install Garnet: set GARNET to its program"
     for peer in "${peers[@]}"; do [ -n "${!peer:-}" ] || die 69 "set $peer to that server's program, or install micromamba"; done
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# More data than memory, beside Kvrocks: bench/large.sh [part...]
+# More data than memory, beside Kvrocks and Garnet: bench/large.sh [part...]
 #
 #   get mget append   requests a second, disk bytes read for each, and p99 of a cached key beside the load
 #   zipf              latency at a fixed rate, half of it writes
@@ -10,10 +10,11 @@
 #   fill              only loads the keys
 #   (none)            all parts
 #
-#   SERVERS="kvnode kvrocks"   also baseline, a second KvNode program on the same files
-#   KVNODE= BASELINE= KVROCKS=kvrocks   the programs; without KVNODE the script builds it
+#   SERVERS="kvnode kvrocks garnet"   also baseline, a second KvNode program on the same files
+#   KVNODE= BASELINE= KVROCKS=kvrocks GARNET=garnet-server   the programs; without KVNODE the script builds it
 #   KVNODE_FLAGS=     more flags for each node
-#   DATA=             directory in which the loaded keys stay for the next run; it needs five times their size
+#   GARNET_DEVICE=RandomAccess   it does not sync. FileStream does, and reads through the page cache
+#   DATA=             directory in which the loaded keys stay for the next run; it needs seven times their size
 #   RESULTS=          file in which figures stay; the table then has the latest of each, also from earlier runs
 #   KEYS=20000000 VALUE_BYTES=400 CLIENTS=50
 #   MEMORY_MB=1500    a process holds the machine's memory but for this; 0 holds none
@@ -27,7 +28,7 @@ VALUE_BYTES=${VALUE_BYTES:-400}
 
 all_parts="get mget append zipf restart join copy scan snapshot check"
 parts=${*:-$all_parts}
-SERVERS=${SERVERS:-kvnode kvrocks}
+SERVERS=${SERVERS:-kvnode kvrocks garnet}
 RESULTS=${RESULTS:-$results}
 KEYS=${KEYS:-20000000}
 CLIENTS=${CLIENTS:-50}
@@ -45,6 +46,21 @@ setting="$KEYS keys of $VALUE_BYTES bytes"
 [ "$MEMORY_MB" = 0 ] || setting+=", $MEMORY_MB MiB of memory"
 [ "$READ_DELAY_US" = 0 ] || setting+=", reads of $READ_DELAY_US µs"
 declare -A title=([get]=GET [mget]="MGET of 100" [append]=APPEND)
+
+# Garnet's manual asks for an index of 16 bytes a key, and Garnet rounds that down to a power of two.
+# Its log and its read cache share the memory that the index and the runtime leave. A record comes with one read, and not with two.
+garnet_tier_flags() {
+    local index_mb=1 runtime_mb=400 memory_mb=$((MEMORY_MB ? MEMORY_MB : 1500)) half_mb
+    while [ $((index_mb * 2 << 20)) -le $((KEYS * 16)) ]; do index_mb=$((index_mb * 2)); done
+    half_mb=$(((memory_mb - index_mb - runtime_mb) / 2))
+    [ "$half_mb" -ge 16 ] || { say "bench: Garnet needs a MEMORY_MB of $((index_mb + runtime_mb + 32)) or more"; exit 64; }
+    echo --storage-tier --logdir "$(directory garnet)" --recover --no-obj --device-type "${GARNET_DEVICE:-RandomAccess}" --minthreads 64 \
+        --index ${index_mb}m --memory ${half_mb}m --page 4m --readcache --readcache-memory ${half_mb}m --buffer-pool-memory-budget 64m \
+        --initial-io-record-size $((VALUE_BYTES + 64)) --aof --aof-commit-wait --aof-page-size 8m --aof-memory 32m
+}
+
+# Called again when the data has another path.
+set_garnet_flags() { ! has "$SERVERS" garnet || GARNET_FLAGS=$(garnet_tier_flags); }
 
 record() { # row figure
     [ "$MEMORY_MB" = 0 ] || kill -0 "${pid[holder]}" 2>/dev/null || give_up "the process that held the memory was killed"
@@ -98,6 +114,7 @@ record_memory() { # label
 }
 
 make_cold() {
+    [ -z "${pid[garnet]:-}" ] || ask garnet save >/dev/null # or its next start would replay the last load
     stop_server "$server"
     evict "$data"
     await_quiet_disk
@@ -230,8 +247,8 @@ table() {
         function ratio(a, b) { return a != "" && b > 0 ? sprintf("%.2f", a / b) : "" }
         function print_row(row, cells, is_head,   i, line) {
             line = "| " row
-            for (i = 1; i <= 3; i++) if (order[i] in ran) line = line " | " cells[order[i]]
-            for (i = 2; i <= 3; i++) if (order[i] in ran && "kvnode" in ran)
+            for (i = 1; i in order; i++) if (order[i] in ran) line = line " | " cells[order[i]]
+            for (i = 2; i in order; i++) if (order[i] in ran && "kvnode" in ran)
                 line = line " | " (is_head ? "kvnode to " order[i] : ratio(cells["kvnode"], cells[order[i]]))
             print line " |"
             if (is_head) { gsub(/[^|]+/, " --- ", line); print line "|" }
@@ -240,7 +257,7 @@ table() {
         $3 == "cp" { copy = $4; next }
         { if (!($2 in seen)) rows[++count] = $2; seen[$2]; ran[$3]; figure[$2, $3] = $4 }
         END {
-            split("kvnode baseline kvrocks", order, " ")
+            split("kvnode baseline kvrocks garnet", order, " ")
             for (name in ran) cells[name] = name
             if (count) print_row(setting, cells, 1)
             for (r = 1; r <= count; r++) {
@@ -254,13 +271,15 @@ table() {
 }
 
 check_words "$all_parts fill" "$parts"
-check_words "kvnode baseline kvrocks" "$SERVERS"
+check_words "kvnode baseline kvrocks garnet" "$SERVERS"
 set_up keyload paced holdmem quiet
 device=/sys/dev/block/$(stat -c '%Hd:%Ld' "$data")
 [ -e "$device/stat" ] || { say "bench: $data is on no block device: set DATA"; exit 64; }
+set_garnet_flags
 for server in $SERVERS; do fill "$server"; done
 [ "$parts" != fill ] || exit 0
 [ "$READ_DELAY_US" = 0 ] || mount_slow_disk
+set_garnet_flags
 [ "$MEMORY_MB" = 0 ] || hold_memory "$MEMORY_MB"
 for server in $SERVERS; do
     run_shared_parts

@@ -3,6 +3,7 @@
 
 s/kvnode/KvNode/g
 s/kvrocks/Kvrocks/g
+s/garnet/Garnet/g
 s/valkey/Valkey/g
 s/lucene/Lucene.Net/g
 s/\bredis/Redis/g

@@ -265,6 +265,8 @@ fill() { # server
     elif [ "$1" = kvrocks ]; then
         ask kvrocks compact >/dev/null
         await "the end of the compaction" is_compacted kvrocks
+    elif [ "$1" = garnet ]; then
+        ask garnet save >/dev/null
     fi
     stop_server "$1"
     touch "$mark"

@@ -9,7 +9,8 @@
 #   REDIS=...         the peer
 #   CPU_SECONDS=2     of KvNode for each load, after a warm-up of a quarter of that. Redis, and a load without a peer, get half
 #   REPS=1            repetitions; the tables have the median
-#   VIA=...           follower, shards or http: the loads take that way, and the peer is one node of KvNode. script: each command is in a script, at Redis too
+#   VIA=...           follower, shards or http: the loads take that way, and the peer is one node of KvNode. script: each command is in a script, at Redis too.
+#                     Without a filter, http runs only a sample
 #   PORTS=20000-29999 for the servers
 #   PROFILES=...      a directory that gets perf's profile of each load and server
 set -euo pipefail
@@ -30,6 +31,8 @@ peer=$(has "follower shards http" "$VIA" && echo direct || echo redis)
 baseline_files=baseline
 half_seconds=$(awk -v seconds="$CPU_SECONDS" 'BEGIN {print seconds / 2}')
 any_command='return redis.call(unpack(ARGV))'
+not_in_scripts='^(transactions|scripts|channels|server|search) | (=>|&) | FEED '
+http_sample=(get get/pipelined get/1kb set set/pipelined incr mget mget/100 hgetall hset lpush lrange/100 zadd zrange xadd)
 export KVNODE_THREADS=1 KVNODE_SCRUB_INTERVAL=0
 
 # By server: the data that it has now, and the ports for the data and for the loads.
@@ -65,7 +68,7 @@ start() { # server
             ;;
         shards)
             group[$1]="$1-1 $1-2 $1-3"
-            start_three_shards "$1" "$1-front" --spread-keys 'k*' --loose-keys 'k*'
+            start_three_shards "$1" "$1-front" --spread-keys 'k*'
             leader=$1-front-2 # not at the anchor shard, so that the other keys are forwarded
             ;;
         http)
@@ -80,11 +83,15 @@ start() { # server
     [ "$VIA" != script ] || digest=$(ask "$leader" script load "$any_command")
 }
 
+# Writes over shards need loose keys. Reads have none, so that they pay for their snapshot.
+set_loose() { [ "$VIA" != shards ] || [ "$1" = "$peer" ] || redis-cli -e -p "${data_port[$1]}" config set loose-keys "$2" >/dev/null; } # server prefixes
+
 # Gives a server a set of data, unless it still has it.
 provide() { # server data
     local kind name requests template
     [ "${holds[$1]:-}" != "$2" ] || return 0
     holds[$1]=''
+    set_loose "$1" 'k*'
     "$work/wideload" -l 1 "${data_port[$1]}" 1x1 1 FLUSHALL || return
     while read -r kind name requests template; do
         [ "$kind $name" = "data ${2%:*}" ] || continue
@@ -117,6 +124,7 @@ measure_load() { # server data seconds column
     while :; do
         provide "$1" "$2" || return
         [ "$use" = - ] || holds[$1]=''
+        set_loose "$1" "$([[ $class = read* ]] || echo 'k*')"
         for node in $(nodes "$1"); do start_perf "$node" "$node-${name//\//-}"; done
         line=$("$work/wideload" "${options[@]}" -n "${2#*:}" -s "$3" "${load_port[$1]}" "$clients" "$check" "$template") || line=''
         stop_perf
@@ -187,7 +195,9 @@ print_list_bytes() {
 
 [ -z "$VIA" ] || check_words "follower shards script http" "$VIA"
 for filter in "$@"; do [ -n "$(choose "$filter")" ] || { say "bench: '$filter' is no family and no load of $table"; exit 64; }; done
-choose "$@" >"$work/loads"
+[ "$VIA$#" != http0 ] || set -- "${http_sample[@]}"
+choose "$@" | { [ "$VIA" = script ] && grep -vE "$not_in_scripts" || cat; } >"$work/loads"
+[ -s "$work/loads" ] || { say "bench: a script can run none of these loads"; exit 64; }
 [ -z "$PROFILES" ] || mkdir -p "$PROFILES"
 need_release_program
 
