@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using KvNode.Commands;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
@@ -61,6 +62,11 @@ internal sealed class LoggedSlots(CommandTable table)
 
     private static bool AdmitsWhole(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply, int level)
     {
+        if (view is StoreReadView && reply.Client is ClientInfo { HasFront: true } && ShardCheck.PassesForFront(SlotTable.In(view)!, command, args, view.Database))
+        {
+            return true;
+        }
+
         var sent = command.IsOfNodes ? RunAsCommands.SentBy(command, ref args) : command;
         if (sent.IsOfNodes || ShardCheck.Admits(view, sent, args, reply, level))
         {

@@ -68,6 +68,10 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         {
             (_forecast ??= new ForecastGate(services, client)).Look(spec, args);
         }
+        else if (client.Info.HasFront && !client.Queued.IsOpen && ShardCheck.PassesForFront(table, spec, args, database))
+        {
+            return true;
+        }
 
         // SUNSUBSCRIBE may name the channels of any slot.
         var rule = table?.Rule ?? _state.SpreadKeys;
@@ -93,7 +97,9 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
             _hasQueuedWalker |= IsWalker(spec, args);
         }
 
-        if (isCrossSlot)
+        // A front's part of a split read is no mistake of a client.
+        var isPart = table is not null && client.Info.HasFront && spec.Crossing.MaySplit;
+        if (isCrossSlot && !isPart)
         {
             _ = Interlocked.Increment(ref services.Stats.CrossSlotCommands);
         }

@@ -87,6 +87,41 @@ public sealed class FrontKeyTests
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void EachShardGetsOnePartOfAReadUnlessASlotHasJustMoved(bool isLoose)
+    {
+        _fixture.Reset(isLoose);
+        var front = _shards.Front();
+        string[] keys = [.. Enumerable.Range(0, 40).Select(static i => $"key:{i}"), "a"];
+        front.Expect(string.Join("; ", keys.Select(static key => $"SET {key} {key}")), string.Join(' ', keys.Select(static _ => "+OK")));
+        var (read, values) = ($"MGET {string.Join(' ', keys)}", $"[{string.Join(", ", keys.Select(static key => $"'{key}'"))}]");
+        RespClient[] nodes = [_shards.Data(0), _shards.Data(1), _shards.Data(2)];
+        RedisServers.Until(() =>
+        {
+            Array.ForEach(nodes, static node => node.Expect("CONFIG RESETSTAT", "+OK"));
+            front.Expect(read, values);
+            return Array.TrueForAll(nodes, static node => node.Call("INFO", "commandstats").Text.Contains("cmdstat_mget:calls=1,", StringComparison.Ordinal));
+        });
+
+        // The front's node takes no part in these moves, so it hears of them late.
+        foreach (var (source, target) in ((int, int)[])[(2, 0), (0, 2)])
+        {
+            var moving = Task.Run(() => _shards.Move("a", source, target), TestContext.Current.CancellationToken);
+            while (!moving.IsCompleted)
+            {
+                front.Expect(read, values);
+            }
+
+            Assert.True(moving.IsCompletedSuccessfully, moving.Exception?.ToString());
+            front.Expect(read, values);
+        }
+
+        Assert.All(nodes, static node => Assert.Equal(0, node.Count("cluster_crossslot_commands")));
+        nodes[2].ExpectMatch("MGET a d", "^-CROSSSLOT ");
+    }
+
+    [Theory]
     [InlineData("a", 40)]
     [InlineData("c", 5)]
     public void ALongValuePassesInBothDirections(string key, int mebibytes)

@@ -98,6 +98,27 @@ public sealed class EarlierProgramTests
         release.AssertShardsHaveAll(source);
     }
 
+    /// <summary>A shard of the last release would count each read of several slots as a client's mistake.</summary>
+    [Fact(Explicit = true)]
+    public void FrontsOfBothProgramsReadKeysOfManySlots()
+    {
+        using var release = new RecordedRelease(Last);
+        int[] ports = [Ports.Free(), Ports.Free()];
+        using var earlier = release.StartShard(1, ProgramOf(Last), "--balancer-addr", $"127.0.0.1:{ports[0]}");
+        using var upgraded = release.StartShard(2, program: null, "--balancer-addr", $"127.0.0.1:{ports[1]}");
+        WaitForTodaysLevel(upgraded);
+        RecordedShardTests.FinishMove(earlier);
+        string[] keys = [.. Enumerable.Range(0, 100).Select(static i => $"spread:{i}")];
+        foreach (var port in ports)
+        {
+            using var client = new RespClient(port, TimeSpan.FromSeconds(60));
+            Assert.All(keys, key => Assert.Equal("+OK", client.Text("SET", key, key)));
+            Assert.Equal(keys, client.Call(["MGET", .. keys]).Texts(), StringComparer.Ordinal);
+        }
+
+        Assert.Contains("cluster_crossslot_commands:0\r", Ask(earlier, "INFO", "cluster").Text, StringComparison.Ordinal);
+    }
+
     /// <summary>The recorded move is under way all the time.</summary>
     [Fact(Explicit = true)]
     public void ShardsAreUpgradedUnderLoad()

@@ -23,6 +23,16 @@ public sealed class KeySplitTests
         Assert.All(parts, static part => Assert.Equal(ClusterSlots.Of(CommandReader.Parse(part.Raw)[1]), part.Slot));
     }
 
+    [Fact]
+    public void SlotsOfOneShardShareThePartOfItsFirstKey()
+    {
+        int[] shared = [ClusterSlots.Of("a"u8), ClusterSlots.Of("c"u8)];
+        var (_, parts) = Cut("MGET b c d a b c", slot => shared.Contains(slot) ? 7UL : null);
+        Assert.Equal([Encode("MGET b b"), Encode("MGET c a c"), Encode("MGET d")], parts.Select(static part => part.Raw));
+        Assert.Equal(shared[1], parts[1].Slot);
+        Assert.Equal([1, 3, 5], parts[1].Keys);
+    }
+
     [Theory]
     [InlineData("MGET {a}1 {b}1 {a}2 {b}2", "*2\r\n$2\r\n\r\n\r\n$-1\r\n|*2\r\n$1\r\nb\r\n$0\r\n\r\n", "*4\r\n$2\r\n\r\n\r\n$1\r\nb\r\n$-1\r\n$0\r\n\r\n")]
     [InlineData("MGET {a}1 {b}1", "*1\r\n_\r\n|*1\r\n$1\r\nb\r\n", "*2\r\n_\r\n$1\r\nb\r\n")]
@@ -40,10 +50,10 @@ public sealed class KeySplitTests
 
     private static byte[] Encode(string command) => CommandArgs.Encode([.. command.Split(' ').Select(static word => Encoding.ASCII.GetBytes(word))]);
 
-    private static (CommandSpec Spec, SlotPart[] Parts) Cut(string command)
+    private static (CommandSpec Spec, SlotPart[] Parts) Cut(string command, Func<int, ulong?>? shardOf = null)
     {
         var args = CommandReader.Parse(Encode(command));
         Assert.True(CommandTable.Default.TryFindForClients(args, out var spec));
-        return (spec, KeySplit.Cut(spec, args, new KeyScope(SpreadRule.Everything, database: 0)));
+        return (spec, KeySplit.Cut(spec, args, new KeyScope(SpreadRule.Everything, database: 0), shardOf));
     }
 }

@@ -60,6 +60,27 @@ internal struct ShardCheck
     public static bool PassesAtOnce(SlotTable table, CommandSpec spec, CommandArgs args, int database) =>
         spec.NamesOneKey && database == 0 && table.ServesKey(database, args[spec.Keys.First]);
 
+    /// <summary>A front sends each shard one part of a read such as MGET, whatever slots its keys have there.</summary>
+    /// <remarks>No command in the log may pass by this, because the other members do not know its client.</remarks>
+    /// <returns>False: the whole check must decide. It answers CROSSSLOT if one of several slots has left, and the front then asks slot by slot.</returns>
+    public static bool PassesForFront(SlotTable table, CommandSpec spec, CommandArgs args, int database)
+    {
+        if (database != 0 || !spec.Crossing.MaySplit || !CallKeys.IsPlainRead(spec))
+        {
+            return false;
+        }
+
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            if (!table.ServesKey(database, args[at]))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     /// <param name="spec">As the client has sent it. Its arity fits.</param>
     /// <param name="level">The cluster level of its entry.</param>
     public static ShardCheck Of(CommandSpec spec, CommandArgs args, SpreadRule rule, int database, int level)

@@ -5,19 +5,21 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Front;
 
-/// <summary>A command for the keys of one slot.</summary>
+/// <summary>A command for the keys of one slot, or a read for those of one shard.</summary>
+/// <param name="Slot">Of its first key.</param>
 /// <param name="Keys">The numbers of its keys among those of the whole command.</param>
 internal sealed record SlotPart(int Slot, byte[] Raw, List<int> Keys)
 {
     public long HeldBytes => FrontLimits.QueuedCommandBytes + Raw.Length + ((long)Keys.Count * sizeof(int));
 }
 
-/// <summary>Cuts a command such as MGET or DEL into one for each slot, and joins their replies.</summary>
-/// <remarks>A part has one slot and not one shard, so that no move can come between its keys.</remarks>
+/// <summary>Cuts a command such as MGET or DEL into parts, and joins their replies.</summary>
+/// <remarks>A part of a write has one slot and not one shard, so that no move can come between its keys.</remarks>
 internal static class KeySplit
 {
     /// <param name="args">Its keys have one slot, or its row <see cref="Crossings.extension(Crossing).MaySplit"/>.</param>
-    public static SlotPart[] Cut(CommandSpec spec, CommandArgs args, in KeyScope scope)
+    /// <param name="shardOf">Slots for which it names the same shard share a part. Null, or a result of null: a slot has a part of its own.</param>
+    public static SlotPart[] Cut(CommandSpec spec, CommandArgs args, in KeyScope scope, Func<int, ulong?>? shardOf = null)
     {
         if (!spec.Crossing.MaySplit)
         {
@@ -26,10 +28,16 @@ internal static class KeySplit
 
         var (first, step) = (spec.Keys.First, spec.Keys.Step);
         var bySlot = new OrderedDictionary<int, List<int>>();
+        var firstSlots = new Dictionary<ulong, int>();
         var count = 0;
         foreach (var at in new KeyPositions(spec, args))
         {
             var slot = scope.SlotOf(args[at]);
+            if (shardOf?.Invoke(slot) is { } shard && !firstSlots.TryAdd(shard, slot))
+            {
+                slot = firstSlots[shard];
+            }
+
             if (!bySlot.TryGetValue(slot, out var keys))
             {
                 bySlot[slot] = keys = [];

@@ -210,7 +210,7 @@ internal sealed class FrontTransaction(FrontParts front)
         }
         else if (isSharded && Keys.IsCrossSlot && !_transaction.MayWrite)
         {
-            await new SplitCalls(front).ReadAsync(_queued!, Keys.AreLoose);
+            await new SplitCalls(front).ReadAsync(_queued!, Keys.AreLoose, isTransaction: true);
         }
         else if (isSharded && Keys.IsCrossSlot)
         {

@@ -1,9 +1,10 @@
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
 
-/// <summary>Runs a command or a transaction whose keys have several slots, as one part for each slot.</summary>
+/// <summary>Runs a command or a transaction whose keys have several slots, in parts.</summary>
 /// <remarks>Reads are one snapshot. Loose keys need none, and only they may be written so.</remarks>
 internal sealed class SplitCalls(FrontParts front)
 {
@@ -12,36 +13,27 @@ internal sealed class SplitCalls(FrontParts front)
     /// <summary>Its row <see cref="Crossings.extension(Crossing).MaySplit"/>, and it reads or has only loose keys.</summary>
     public async ValueTask RunAsync(PendingCommand command, bool isLoose)
     {
-        var parts = KeySplit.Cut(command.Spec, command.Args, front.Scope);
-        var isWrite = command.Spec is WriteCommand;
-        using var pipeline = PipelineOf(parts, isWrite, isLoose);
-        var hasRun = await (isWrite ? TryRunAsync(pipeline, isLoose) : TryReadAsync(pipeline, isLoose));
-        if (hasRun && !(isWrite && TryAnswerFailure(pipeline)))
+        if (command.Spec is not WriteCommand)
         {
-            var reply = front.Output.BeginOwn();
-            KeySplit.Join(command.Spec, parts, [.. parts.Select((_, i) => pipeline.ReplyOf(i))], reply);
-            front.Output.Reply(reply.Written);
+            await ReadAsync([command], isLoose, isTransaction: false);
+            return;
+        }
+
+        var parts = KeySplit.Cut(command.Spec, command.Args, front.Scope);
+        using var pipeline = PipelineOf(parts, isWrite: true, isLoose);
+        if (await TryRunAsync(pipeline, isLoose) && !TryAnswerFailure(pipeline))
+        {
+            Join(command, parts, RepliesOf(pipeline));
         }
     }
 
-    /// <summary>A transaction of plain reads.</summary>
-    public async ValueTask ReadAsync(IReadOnlyList<PendingCommand> commands, bool isLoose)
+    /// <summary>Runs plain reads. Each shard gets one part of a command, unless one of its slots has just left.</summary>
+    public async ValueTask ReadAsync(IReadOnlyList<PendingCommand> commands, bool isLoose, bool isTransaction)
     {
-        var parts = commands.Select(command => KeySplit.Cut(command.Spec, command.Args, front.Scope)).ToArray();
-        using var pipeline = PipelineOf(parts.SelectMany(static ofCommand => ofCommand), isWrite: false, isLoose);
-        if (!await TryReadAsync(pipeline, isLoose))
+        if (!await TryAnswerReadsAsync(commands, isLoose, isTransaction, ShardOfSeveralSlots))
         {
-            return;
+            _ = await TryAnswerReadsAsync(commands, isLoose, isTransaction, shardOf: null);
         }
-
-        var next = 0;
-        if (Enumerable.Range(0, pipeline.Count).Select(pipeline.ReplyOf).FirstOrDefault(static reply => FrontErrors.IsOfShard(reply.Span)) is { IsEmpty: false } error)
-        {
-            front.Output.Reply(error.Span);
-            return;
-        }
-
-        Join(commands, parts, _ => pipeline.ReplyOf(next++));
     }
 
     /// <summary>A transaction of loose keys becomes one transaction for each slot.</summary>
@@ -64,6 +56,48 @@ internal sealed class SplitCalls(FrontParts front)
             var replies = bySlot.Index().ToDictionary(static slot => slot.Item.Key, slot => new Queue<ReadOnlyMemory<byte>>(KeySplit.ElementsOf(pipeline.ReplyOf(slot.Index))));
             Join(commands, parts, part => replies[part.Slot].Dequeue());
         }
+    }
+
+    private static ReadOnlyMemory<byte>[] RepliesOf(Pipeline pipeline) => [.. Enumerable.Range(0, pipeline.Count).Select(pipeline.ReplyOf)];
+
+    /// <returns>Null: the slot's shard may run release 1.5.0, which refuses a read of several slots.</returns>
+    private ulong? ShardOfSeveralSlots(int slot)
+    {
+        var shard = front.Routes.OwnerOf(slot);
+        return shard == ShardRoutes.Own || front.Fronts.Links.Find(shard, front.Channels.Loop) is { OtherLevel: >= ClusterLevel.Seventh } ? shard : null;
+    }
+
+    /// <returns>False: a shard has refused a part of several slots, and the client has no reply yet.</returns>
+    private async ValueTask<bool> TryAnswerReadsAsync(IReadOnlyList<PendingCommand> commands, bool isLoose, bool isTransaction, Func<int, ulong?>? shardOf)
+    {
+        var parts = commands.Select(command => KeySplit.Cut(command.Spec, command.Args, front.Scope, shardOf)).ToArray();
+        using var pipeline = PipelineOf(parts.SelectMany(static ofCommand => ofCommand), isWrite: false, isLoose);
+        if (!await TryReadAsync(pipeline, isLoose))
+        {
+            return true;
+        }
+
+        var replies = RepliesOf(pipeline);
+        if (shardOf is not null && Array.Exists(replies, static reply => reply.Span.StartsWith("-CROSSSLOT "u8)))
+        {
+            return false;
+        }
+
+        var next = 0;
+        if (!isTransaction)
+        {
+            Join(commands[0], parts[0], replies);
+        }
+        else if (Array.Find(replies, static reply => FrontErrors.IsOfShard(reply.Span)) is { IsEmpty: false } error)
+        {
+            front.Output.Reply(error.Span);
+        }
+        else
+        {
+            Join(commands, parts, _ => replies[next++]);
+        }
+
+        return true;
     }
 
     private Pipeline PipelineOf(IEnumerable<SlotPart> parts, bool isWrite, bool isLoose)
@@ -137,7 +171,7 @@ internal sealed class SplitCalls(FrontParts front)
     /// <summary>An error of a write says that it had no effect. So the client gets a part's error only if no part can have had one.</summary>
     private bool TryAnswerFailure(Pipeline parts)
     {
-        var replies = Enumerable.Range(0, parts.Count).Select(parts.ReplyOf).ToArray();
+        var replies = RepliesOf(parts);
         var failed = Array.FindAll(replies, static reply => reply.Span[0] == '-');
         if (failed.Length == 0)
         {
@@ -147,6 +181,13 @@ internal sealed class SplitCalls(FrontParts front)
         var hasNoEffect = failed.Length == replies.Length && !Array.Exists(failed, static reply => reply.Span.StartsWith("-UNKNOWN "u8));
         front.Output.Reply(hasNoEffect ? failed[0].Span : front.ErrorOf(FrontErrors.PartlyDone(failed[0].Span)));
         return true;
+    }
+
+    private void Join(PendingCommand command, SlotPart[] parts, ReadOnlyMemory<byte>[] replies)
+    {
+        var reply = front.Output.BeginOwn();
+        KeySplit.Join(command.Spec, parts, replies, reply);
+        front.Output.Reply(reply.Written);
     }
 
     /// <param name="replyOf">It is called for each part, in their order.</param>
