@@ -28,6 +28,7 @@ public sealed class ProcessStateTests
         ["Resolver.SlowResults"] = "results of the system's resolver, alike for all nodes",
         ["ClusterSettings.s_last"] = PureCache,
         ["CommandBatch.Selects"] = PureCache,
+        ["ConfigCommands.Lists"] = PureCache,
         ["SlotTexts.Texts"] = PureCache,
         ["SlotTexts.Sets"] = PureCache,
         ["MovingKeys.Names"] = PureCache,

@@ -51,4 +51,7 @@ internal readonly struct RoutingRules
 
     /// <summary>A local command that is scheduled as a slow read: its <see cref="ReadQuota"/> may interrupt it, and then it runs again.</summary>
     public bool IsRepeatable { get; init; }
+
+    /// <summary>Such a command needs no slow thread if it has at most so many bytes, because these bound its work.</summary>
+    public int PromptBytesMax { get; init; }
 }

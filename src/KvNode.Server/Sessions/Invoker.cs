@@ -53,7 +53,8 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
             return;
         }
 
-        _ = await (command.Spec.Routing.IsRepeatable ? connection.ReadAsync(Run, reply, command.Queue) : connection.RunAsync(command.IsSlow, Run, command.Queue));
+        var isSlowRead = command.Spec.Routing.IsRepeatable && command.Raw.Length > command.Spec.Routing.PromptBytesMax;
+        _ = await (isSlowRead ? connection.ReadAsync(Run, reply, command.Queue) : connection.RunAsync(command.IsSlow, Run, command.Queue));
         if (client.Info.Subscriptions is { IsAheadOfLog: true } subscriptions)
         {
             await subscriptions.FlushAsync(connection.Gone);

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Keys;
@@ -18,6 +19,8 @@ internal static class ConfigCommands
 {
     private const CommandFlags OfAll = CommandFlags.Loading | CommandFlags.Stale;
 
+    private static readonly ConditionalWeakTable<IReadOnlyList<KeyValuePair<string, string>>, SettingList> Lists = [];
+
     public static CommandSpec[] Table { get; } =
     [
         new ContainerCommand("CONFIG", "server", "Settings.")
@@ -34,7 +37,7 @@ internal static class ConfigCommands
         {
             Syntax = "parameter [parameter ...]",
             Complexity = "O(N) where N is the number of patterns.",
-            Routing = new() { CatchesUp = static _ => true, IsRepeatable = true },
+            Routing = new() { CatchesUp = static _ => true, IsRepeatable = true, PromptBytesMax = 128 },
         },
         SetRow(),
         new LocalCommand("CONFIG|RESETSTAT", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
@@ -82,21 +85,22 @@ internal static class ConfigCommands
 
     private static void Get(ref LocalContext cx)
     {
-        var settings = AllSettings(cx.Node);
+        var (_, settings, names) = ListOf(cx.Node);
         if (cx.Client.Info.IsAtBalancerPort)
         {
             settings = Array.ConvertAll(settings, static setting => setting.Key == "cluster-enabled" ? KeyValuePair.Create(setting.Key, "no") : setting);
         }
 
-        WriteMatching(ref cx, first: 2, settings);
+        WriteMatching(ref cx, first: 2, settings, names);
     }
 
     /// <param name="first">The arguments from this one on are patterns for the names.</param>
     /// <param name="settings">A value has one character for each byte.</param>
-    public static void WriteMatching(ref LocalContext cx, int first, KeyValuePair<string, string>[] settings)
+    /// <param name="names">From <see cref="NamesOf"/>, if the caller has them.</param>
+    public static void WriteMatching(ref LocalContext cx, int first, KeyValuePair<string, string>[] settings, byte[][]? names = null)
     {
         var wanted = new bool[settings.Length];
-        var names = Array.ConvertAll(settings, static setting => CommandGlob.Encode(setting.Key));
+        names ??= NamesOf(settings);
         var patterns = new HashSet<string>(StringComparer.Ordinal);
         for (var i = first; i < cx.Args.Count; i++)
         {
@@ -134,15 +138,30 @@ internal static class ConfigCommands
         }
     }
 
-    private static KeyValuePair<string, string>[] AllSettings(IFeatureHost node)
+    private static byte[][] NamesOf(KeyValuePair<string, string>[] settings) => Array.ConvertAll(settings, static setting => CommandGlob.Encode(setting.Key));
+
+    /// <summary>Monitors ask often, so the list is kept until a setting of the cluster or of the node changes. Each change makes a new object.</summary>
+    private static SettingList ListOf(IFeatureHost node)
     {
         using var view = node.OpenView();
-        var ofCluster = ClusterSettings.In(view);
+        var (ofCluster, ofNode) = (ClusterSettings.In(view), node.Settings);
+        if (!Lists.TryGetValue(ofNode, out var list) || !ReferenceEquals(list.OfCluster, ofCluster))
+        {
+            var settings = AllSettings(ofCluster, ofNode);
+            list = new SettingList(ofCluster, settings, NamesOf(settings));
+            Lists.AddOrUpdate(ofNode, list);
+        }
+
+        return list;
+    }
+
+    private static KeyValuePair<string, string>[] AllSettings(ClusterSettings ofCluster, IReadOnlyList<KeyValuePair<string, string>> ofNode)
+    {
         var rows = ClusterSettings.Rows.Concat(IdleSettings.Rows).Where(static row => !row.IsHidden)
             .Select(row => KeyValuePair.Create(row.Name, row.TextOf(ofCluster))).ToArray();
 
         // Some can also be set by a flag, which counts until CONFIG SET says something else. For save, an empty value says so too.
-        var flags = node.Settings.Where(flag => !ofCluster.Idle.ContainsKey(flag.Key))
+        var flags = ofNode.Where(flag => !ofCluster.Idle.ContainsKey(flag.Key))
             .Select(static flag => KeyValuePair.Create(flag.Key, ByteText.Encode(flag.Value))).ToArray();
         return
         [
@@ -318,4 +337,6 @@ internal static class ConfigCommands
 
         return settings;
     }
+
+    private sealed record SettingList(ClusterSettings OfCluster, KeyValuePair<string, string>[] Settings, byte[][] Names);
 }
