@@ -217,6 +217,7 @@ internal static class Dispatcher
     private static Turn RunLocal(ref Pass pass, LocalCommand command, CommandArgs args)
     {
         var replyAt = pass.Reply.Length;
+        var wasReadOnly = pass.Session.Reader.IsReadOnly;
         try
         {
             pass.Session.Invoker.RunLocal(command, args, pass.Reply);
@@ -232,7 +233,9 @@ internal static class Dispatcher
             return Turn.Close;
         }
 
-        return pass.Connection.IsTurnOver ? Turn.Yield : Turn.Next;
+        // The pass's view has passed no barrier if READONLY was on, so the reads after READWRITE or RESET need a new pass.
+        var hasStaleView = wasReadOnly && !pass.Session.Reader.IsReadOnly && pass.HasView;
+        return hasStaleView || pass.Connection.IsTurnOver ? Turn.Yield : Turn.Next;
     }
 
     private static Turn Enqueue(ref Pass pass, CommandSpec spec, CommandArgs args)

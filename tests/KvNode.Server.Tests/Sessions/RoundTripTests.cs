@@ -119,11 +119,14 @@ public sealed class RoundTripTests : IDisposable
         Assert.Equal("+OK +OK new", Words(await await replies.Task));
     }
 
-    [Fact]
-    public void AStaleReadIsNoBarrier()
+    [Theory]
+    [InlineData("DBSIZE|READWRITE", ":0 +OK")]
+    [InlineData("GET k|READWRITE", "$-1 +OK")]
+    [InlineData("GET k|RESET", "$-1 +RESET")]
+    public void AStaleReadIsNoBarrier(string commands, string replies)
     {
         _node.Miss("SET k new");
-        Assert.Equal("+OK :0 +OK new", Ask("READONLY|DBSIZE|READWRITE|GET k"));
+        Assert.Equal($"+OK {replies} new", Ask($"READONLY|{commands}|GET k"));
     }
 
     [Fact]
