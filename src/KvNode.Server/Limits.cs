@@ -138,6 +138,9 @@ internal static class Limits
     /// <summary>Or more memory for one of its parts.</summary>
     public const long PromptMemoryBytesMax = 4 * MiB;
 
+    /// <summary>A script that only reads runs on its socket loop while it takes no longer. A change of threads costs a fifth of that.</summary>
+    public const int PromptScriptMicroseconds = 250;
+
     /// <summary>The most threads of one queue of slow commands; further commands wait.</summary>
     public const int SlowCommandsMax = 8;
 

@@ -194,6 +194,11 @@ internal static class KeyCommands
     private static void Count(ref ReadContext cx)
     {
         var view = cx.Db;
+        if (view.IsPrompt && !RecentCounts.IsQuick(view))
+        {
+            throw new LongWalkException("a count looks many keys up");
+        }
+
         var hasHidden = cx.Level >= ClusterLevel.Fourth && HiddenKeys.MayBeIn(view) && cx.State.Features.Any(feature => feature.KeepsHiddenKeys(view));
         cx.Reply.Integer(hasHidden ? HiddenKeys.CountOthers(view) : view.Count);
     }

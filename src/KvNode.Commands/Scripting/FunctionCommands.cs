@@ -180,7 +180,13 @@ internal static class FunctionCommands
 
         // Only a node that has forgotten the library reads its source.
         using var paused = view.Meter.Pause();
-        var library = scripts.FindLibrary(sha1, levelOfLoad) ?? scripts.Reload(FunctionStore.SourceOf(view, name), levelOfLoad);
+        var library = scripts.FindLibrary(sha1, levelOfLoad);
+        if (library is null && view.IsPrompt)
+        {
+            throw new LongWalkException("a library must be loaded");
+        }
+
+        library ??= scripts.Reload(FunctionStore.SourceOf(view, name), levelOfLoad);
         return library.Find(Encoding.Latin1.GetString(args[1]))!;
     }
 

@@ -223,6 +223,11 @@ internal static class ScriptCommands
         ScriptRunner scripts, KeyspaceView view, ScriptUse? used, RespWriter reply, ScriptName name, ReadOnlySpan<byte> source,
         CompiledScript? known = null)
     {
+        if (view.IsPrompt && (known ??= scripts.FindScript(name.Digits)) is null)
+        {
+            throw new LongWalkException("a script must be compiled");
+        }
+
         // Some node may have to compile it again.
         view.Meter.AddExemptWork(source.Length);
         var error = used?.AddSource(view, name.Text, source.Length) ?? (known ??= scripts.Compile(name, source)).Error;

@@ -269,6 +269,11 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
     private void RunMetered(CommandSpec spec, CommandArgs args)
     {
+        if (_view.IsPrompt && spec.Flags.HasFlag(CommandFlags.Slow))
+        {
+            throw new LongWalkException("a script calls a slow command");
+        }
+
         var meter = _view.Meter;
         try
         {

@@ -202,7 +202,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     private async ValueTask<byte[]?> ReadFirstAsync(PendingCommand command, Waiter waiter)
     {
         using var reply = connection.NewReply();
-        _ = await reader.ReadAsync(view => invoker.Read(command, view, reply), Fix, reply, isSlow: false);
+        _ = await reader.ReadAsync(view => invoker.Read(command.Spec, command.Args, view, reply), Fix, reply, isSlow: false);
         waiter.IsBlocked = BlockedReplies.IsNothing(reply.Written);
         if (waiter is { IsBlocked: true, Rule.Fix: not null } && client.Channel is not null)
         {

@@ -277,7 +277,7 @@ internal sealed class DeferredRunner(
         var beganMs = Environment.TickCount64;
         for (var waitedMs = 0L; ; waitedMs = Environment.TickCount64 - beganMs)
         {
-            var notReady = await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply, waitedMs), reply, isSlow, command.Queue);
+            var notReady = await reader.ReadAndSendAsync(view => invoker.Read(command.Spec, command.Args, view, reply, waitedMs), reply, isSlow, command.Queue);
             if (notReady is null || !await new PostponedRead(services, connection, reader, notReady).TryWaitAsync(command, reply))
             {
                 return;

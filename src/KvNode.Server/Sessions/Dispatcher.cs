@@ -61,7 +61,7 @@ internal static class Dispatcher
         client.Info.LastCommand = spec.DisplayName;
         if (spec.Reach.HasUnnamedKeys && gate.MayMeetHandOver(spec))
         {
-            return pass.Defer(spec, args, isSlow: true);
+            return PassTrials.TryReadInShard(ref pass, spec, args) ? Turn.Next : pass.Defer(spec, args, isSlow: true);
         }
 
         if (Router.TakesShortCut(spec, args) && !client.Queued.IsOpen)
@@ -200,6 +200,7 @@ internal static class Dispatcher
             Route.Local => RunLocal(ref pass, (LocalCommand)spec, args),
             Route.Alone when PassSubscribes.CanRun(ref pass, spec) => PassSubscribes.Run(ref pass, (LocalCommand)spec, args),
             Route.Alone => pass.Defer(spec, args),
+            Route.Slow when spec is ReadCommand { Routing.IsStatus: true } && PassTrials.TryRead(ref pass, spec, args) => Turn.Next,
             Route.Slow => pass.Defer(spec, args, isSlow: true),
             _ => throw new UnreachableException(),
         };

@@ -175,11 +175,16 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
 
     /// <summary>Runs a read with the rights of the client's user.</summary>
     /// <param name="waitedMs">See <see cref="ReadContext.WaitedMs"/>.</param>
-    public void Read(PendingCommand command, StoreReadView view, RespWriter reply, long? waitedMs = null)
+    public void Read(CommandSpec command, CommandArgs sent, StoreReadView view, RespWriter reply, long? waitedMs = null)
     {
-        var args = client.LogFormOf(command.Spec, command.Args) is { } form ? CommandReader.Parse(form) : command.Args;
+        var began = Stopwatch.GetTimestamp();
+        var args = client.LogFormOf(command, sent) is { } form ? CommandReader.Parse(form) : sent;
         _ = services.Table.TryFindRow(args, out var spec);
         services.Executor.Read((ReadCommand)spec!, args, view, reply, waitedMs: waitedMs);
+        if (command.RunsScript)
+        {
+            services.QuickReaders.Note(sent, isLong: Stopwatch.GetElapsedTime(began).TotalMicroseconds > Limits.PromptScriptMicroseconds);
+        }
     }
 
     public WriteCost CostOf(CommandSpec spec, CommandArgs args, in CallSize size)
@@ -245,7 +250,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         if (!needsClock && outer.Spec.Flags.HasFlag(CommandFlags.ReadOnly))
         {
             // It waits for no event, so the barrier above covers all its reads.
-            _ = await reader.ReadAsync(view => Read(command, view, reply), accept: null, reply, isSlow: true);
+            _ = await reader.ReadAsync(view => Read(command.Spec, command.Args, view, reply), accept: null, reply, isSlow: true);
             return reply.Written.ToArray();
         }
 

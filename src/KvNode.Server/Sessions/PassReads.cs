@@ -16,6 +16,11 @@ internal static class PassReads
     {
         if (command.Cost.Work is { } work)
         {
+            if (command.RunsScript && PassTrials.TryReadScript(ref pass, command, args))
+            {
+                return Turn.Next;
+            }
+
             var estimate = new WorkEstimate(work, args);
             var outcome = ReadAttempt.Run(ref estimate, pass.Estimates(), pass.Reply, clock: null).Outcome;
             if (outcome == ReadOutcome.Cold)

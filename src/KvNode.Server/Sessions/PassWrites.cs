@@ -81,7 +81,9 @@ internal static class PassWrites
         var scripts = pass.Services.Executor.State.Scripts;
         if (scripts.KnowsReaders && ScriptCommands.AsRead(spec, args, scripts, pass.Estimates()) is { } read)
         {
-            return pass.Defer(new PendingCommand(ReadRowOf(ref pass, spec), read, isSlow: size.HasLongArguments));
+            var row = ReadRowOf(ref pass, spec);
+            var isAnswered = !size.HasLongArguments && PassTrials.TryReadScript(ref pass, row, CommandReader.Parse(read));
+            return isAnswered ? Turn.Next : pass.Defer(new PendingCommand(row, read, isSlow: size.HasLongArguments));
         }
 
         if (pass.Session.Gate.MustRunAlone(spec, args))

@@ -12,7 +12,8 @@ internal sealed class ReplyRoom(long bytesMax, TimeSpan patience)
 
     public static ReadOnlySpan<byte> Refusal => "TRYAGAIN The command was not executed: other clients have not read their long replies, which fill the node's memory"u8;
 
-    public ScriptReplies Scripts { get; } = new();
+    /// <summary>These name long values and return short replies, as a script does that sets bits of a bitmap. They need no room.</summary>
+    public ShortScripts Scripts { get; } = new();
 
     /// <summary>Writes are admitted in the order of their arrival. Pair with <see cref="Release"/> after success.</summary>
     /// <returns>False: the client is gone, or no other client has finished its reply for a long time.</returns>

@@ -40,6 +40,9 @@ internal sealed record SessionServices(
 
     public ReplyRoom ReplyRoom { get; init; } = new(Limits.OutputBufferBytes.Default, Limits.ReplyRoomPatience);
 
+    /// <summary>The scripts that only read, and take so little time that they may run on a socket loop.</summary>
+    public ShortScripts QuickReaders { get; } = new();
+
     public StartupGate Startup { get; init; } = StartupGate.CreateOpen();
 
     /// <summary>Null: the node refuses nothing for its replication.</summary>

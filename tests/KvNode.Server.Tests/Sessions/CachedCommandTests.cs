@@ -46,8 +46,9 @@ public sealed class CachedCommandTests
             }
         }
 
-        // These have a thread of their own in any store.
-        Assert.Equal("KEYS DBSIZE FEED EVAL_RO TS.QUERYINDEX TS.MGET TS.MRANGE TS.MREVRANGE TS.QUERYLABELS", string.Join(' ', deferred));
+        // These have a thread of their own in any store. DBSIZE needs none if it needs no barrier.
+        var count = readsLocally ? "" : "DBSIZE ";
+        Assert.Equal($"KEYS {count}FEED EVAL_RO TS.QUERYINDEX TS.MGET TS.MRANGE TS.MREVRANGE TS.QUERYLABELS", string.Join(' ', deferred));
     }
 
     [Fact]

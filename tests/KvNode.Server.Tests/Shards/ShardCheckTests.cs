@@ -198,6 +198,17 @@ public sealed class ShardCheckTests : IDisposable
     }
 
     [Fact]
+    public void AScanStaysOnItsLoopWhileNoSlotIsSealed()
+    {
+        _shard.Set(SlotState.Foreign);
+        using var client = _shard.Node.ConnectOnLoop();
+        _ = client.Ask(Lines("SET {s} 1"));
+        var before = client.Session.Deferred;
+        Assert.Equal("*2\r\n$1\r\n0\r\n*1\r\n$3\r\n{s}\r\n$3\r\n{s}\r\n", client.Ask(Lines("SCAN 0", "RANDOMKEY")));
+        Assert.Equal(before, client.Session.Deferred);
+    }
+
+    [Fact]
     public void WalksSkipHiddenKeys()
     {
         ((FakeNode)_shard.Node.Services.Node).IsClusterMode = true;

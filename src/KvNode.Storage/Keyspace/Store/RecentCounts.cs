@@ -10,6 +10,9 @@ public sealed class RecentCounts(StoreReadView view)
 
     private int _stepsLeft = StepsMax;
 
+    /// <summary>The exact <see cref="KeyspaceView.Counts"/> of the selected database stay within the bound.</summary>
+    public static bool IsQuick(KeyspaceView view) => view.Notes.Counter.PredictSteps(view.Layers, view.Table, view.ClockMs, StepsMax) <= StepsMax;
+
     /// <summary>The <see cref="KeyspaceView.Counts"/> and <see cref="KeyspaceView.TimedCounts"/> of the selected database, or earlier ones.
     /// A database that has keys never gets 0.</summary>
     public (KeyCounts All, KeyCounts Timed, bool AreExact) Count()

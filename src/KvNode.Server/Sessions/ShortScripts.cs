@@ -3,9 +3,8 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>Learns which scripts name long values and return short replies, as one does that sets bits of a bitmap. They need no <see cref="ReplyRoom"/>.
-/// Any thread.</summary>
-internal sealed class ScriptReplies
+/// <summary>Learns which scripts have been short in all their last runs. The owner decides whether that means their reply or their time. Any thread.</summary>
+internal sealed class ShortScripts
 {
     private const int ShortRunsMin = 16;
 
