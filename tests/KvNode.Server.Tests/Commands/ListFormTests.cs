@@ -53,6 +53,19 @@ public sealed class ListFormTests
         Assert.InRange(inPieces, batches / 4, batches);
     });
 
+    /// <summary>The evictor takes keys until their estimates cover the excess. With a low one it would take many other keys too.</summary>
+    [Fact]
+    public void TheEstimateOfAListInPiecesIsNearItsSize()
+    {
+        using var side = new Side(ClusterLevel.Seventh, isInline: true);
+        _ = side.Run([($"RPUSH a {string.Join(' ', Enumerable.Repeat("element", 50_000))}", false), .. Enumerable.Repeat(("RPUSH a element", false), 40)]);
+        side.Store.Checkpoint();
+        using var view = side.Store.OpenView();
+        Assert.True(HasPieces(side, "a"));
+        Assert.InRange(view.EstimateBytes("a"u8), 0.9 * side.Store.Size.Bytes, 1.1 * side.Store.Size.Bytes);
+        Assert.InRange(view.EstimateStoredBytes("a"u8), 0.9 * side.Store.Size.StoredBytes, 1.1 * side.Store.Size.StoredBytes);
+    }
+
     [Fact]
     public void BelowTheSeventhLevelNoListHasPieces()
     {

@@ -97,13 +97,34 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         try
         {
             var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default, Layouts);
+            if (head.Id != 0 && ValueHead.HasPieces(stored))
+            {
+                return head.Size + EstimatePieces(stored, head.Layout!);
+            }
+
             var (items, size) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, head.Layout, DiskSizes.WalkedItemsMax);
-            var scale = items == 0 ? 0 : (double)ValueHead.RecordCount(stored) / items;
+            var scale = items == 0 ? 0 : (double)ValueHead.ItemCount(stored) / items;
             return head.Size + new RecordSize((long)(size.Counted * scale), (long)(size.Stored * scale));
         }
         catch (IOException e) when (Survives(e))
         {
             return default;
         }
+    }
+
+    /// <summary>The first records of a list in pieces are nodes and single elements, which tell nothing about its blocks. So the sample is of elements.</summary>
+    private RecordSize EstimatePieces(ReadOnlySpan<byte> stored, ValueLayout layout)
+    {
+        var (taken, counted, bytes) = (0, 0L, 0L);
+        using var elements = ListCursor.OverAll(this, stored);
+        for (; taken < DiskSizes.WalkedItemsMax && elements.MoveNext(); taken++)
+        {
+            bytes += elements.ValueLength;
+            counted += layout.PackedSize?.OfItem(ListPiece.Run, default, elements.Value) ?? elements.ValueLength;
+        }
+
+        var scale = (double)ValueHead.ItemCount(stored) / taken;
+        var overhead = ValueHead.RecordCount(stored) * RecordSizes.StoredOfItem(ListPiece.NameBytes, valueBytes: 0);
+        return new RecordSize((long)(counted * scale), (long)((bytes + taken) * scale) + overhead);
     }
 }
