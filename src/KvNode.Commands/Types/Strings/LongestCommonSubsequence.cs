@@ -66,26 +66,40 @@ internal static class LongestCommonSubsequence
         ReadQuota.Report(ReadMemory.Scratch, (sizeof(int) + 1L) * second.Length);
         var row = BufferPool.Rent<int>(second.Length + 1);
         row.AsSpan(0, second.Length + 1).Clear();
-        var cell = 0L;
-        foreach (var a in first)
+        for (var i = 0; i < first.Length; i++)
         {
-            var (diagonal, left) = (0, 0);
-            for (var j = 0; j < second.Length; j++, cell++)
-            {
-                var up = row[j + 1];
-                if (up > left && !goesUp.IsEmpty)
-                {
-                    goesUp[(int)(cell >> 6)] |= 1UL << (int)(cell & 63);
-                }
-
-                left = a == second[j] ? diagonal + 1 : Math.Max(up, left);
-                diagonal = up;
-                row[j + 1] = left;
-            }
+            FillRow(row.AsSpan(1, second.Length), first[i], second, goesUp, cell: (long)i * second.Length);
         }
 
         var length = row[second.Length];
         BufferPool.Return(row);
         return length;
+    }
+
+    /// <summary>Turns the lengths of one row into those of the next.</summary>
+    /// <param name="added">The byte of the first string that the next row has more.</param>
+    /// <param name="cell">The place of the row's first bit in <paramref name="goesUp"/>.</param>
+    private static void FillRow(Span<int> row, byte added, ReadOnlySpan<byte> second, Span<ulong> goesUp, long cell)
+    {
+        var (diagonal, left) = (0, 0);
+        for (var j = 0; j < row.Length;)
+        {
+            var word = (int)((cell + j) >> 6);
+            var bits = 0UL;
+            for (var bit = (int)((cell + j) & 63); bit < 64 && j < row.Length; bit++, j++)
+            {
+                // The lengths above and to the left exceed the diagonal one by 0 or 1. A branch on them would often be mispredicted.
+                var up = row[j];
+                bits |= (ulong)((left - up) >>> 31) << bit;
+                left = diagonal + ((up - diagonal) | (left - diagonal) | (added == second[j] ? 1 : 0));
+                diagonal = up;
+                row[j] = left;
+            }
+
+            if (!goesUp.IsEmpty)
+            {
+                goesUp[word] |= bits;
+            }
+        }
     }
 }
