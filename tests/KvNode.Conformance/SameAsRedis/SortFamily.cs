@@ -13,6 +13,7 @@ internal static class SortFamily
             "ZADD z 3 10 2 a 2 b 1 7; SORT z; SORT z ALPHA; SORT z ALPHA DESC; SORT z BY nosort; SORT z BY nosort DESC; SORT_RO z BY nosort LIMIT 1 2; SORT z BY nosort DESC LIMIT 0 1; SORT z BY nosort GET # GET w_*; SORT z BY nosort STORE l; LRANGE l 0 -1; MULTI; ZADD z 0 new; SORT z BY nosort; EXEC; EVAL return\x20redis.call('sort',KEYS[1],'by','nosort') 1 z",
             "ZADD z 30 1 10 2 20 3; SORT z; SORT z DESC LIMIT 0 2; MSET w_1 5 w_2 6 w_3 4; SORT z BY w_*; SORT z BY w_* DESC; SORT z BY w_* STORE z; TYPE z; SADD s 3 1 2; SORT s DESC",
             "ZADD z 3 1 1 2 2 3 2 10; SORT z; SORT z DESC; SORT z ALPHA; SORT z BY nosort; SORT z BY nosort DESC; SORT z BY nosort DESC LIMIT 1 2; SORT_RO z BY nosort GET # GET x; SORT z BY nosort STORE l; LRANGE l 0 -1; ZADD z 0 a; SORT z; SORT z BY nosort",
+            "RPUSH n 0 -0 1.0 1 -inf +0 01 inf -1 0.0; SORT n; SORT n DESC; RPUSH t 12345678b 12345678 '' 12345678a 1234567 9 12345678ab; SORT t ALPHA; SORT t ALPHA DESC; MSET w_9 '' w_12345678 12345678y w_1234567 12345678x; SORT t ALPHA BY w_* LIMIT 4 3",
             "SADD s 3 1 2; SORT s; SORT s DESC; SORT s BY nosort DESC LIMIT 0 2; SORT s BY nosort DESC STORE l; LRANGE l 0 -1; SORT s BY nosort STORE l; LRANGE l 0 -1",
             "SET s 1; SORT s; SORT_RO s; SORT s STORE l; HSET h a 1; SORT h; MULTI; RPUSH l 2 1; SORT l; SORT_RO l; SORT l STORE m; EXEC",
         ],

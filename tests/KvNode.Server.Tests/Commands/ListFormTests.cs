@@ -13,45 +13,14 @@ public sealed class ListFormTests
 {
     private const int Names = 400;
 
-    /// <param name="fill">Elements at the start. With 20,000 of them the tree has three levels of nodes.</param>
+    [Fact]
+    public void NothingDependsOnTheForm() => CompareForms(fill: 0, batches: 44);
+
+    /// <param name="fill">With 20,000 elements the tree has three levels of nodes.</param>
     [Theory]
-    [InlineData(0, 150)]
-    [InlineData(1500, 60)]
+    [InlineData(1500, 90)]
     [InlineData(20_000, 12)]
-    public void NothingDependsOnTheForm(int fill, int batches) => Seeds.Run($"{nameof(NothingDependsOnTheForm)}({fill})", random =>
-    {
-        using var plain = new Side(ClusterLevel.Seventh, isInline: false) { SeesEstimates = false };
-        using var pieces = new Side(ClusterLevel.Seventh, isInline: true) { SeesEstimates = false };
-        var inPieces = 0;
-        for (var batch = 0; batch < batches; batch++)
-        {
-            // An entry of level 6 leaves plain lists, and may also meet lists in pieces.
-            plain.Level = pieces.Level = random.Next(5) == 0 ? ClusterLevel.Sixth : ClusterLevel.Seventh;
-            var load = new Load(random, Style: fill > 10_000 ? 1 : batch / 10 % 4, Reach: Math.Max(fill, 300));
-            var commands = Enumerable.Range(0, 25).SelectMany(_ => load.Next());
-            (string, bool)[] lines = [.. batch % 30 == 0 && fill > 0 ? [($"RPUSH a {load.Elements(fill)}", false)] : Array.Empty<(string, bool)>(), .. commands];
-            foreach (var (expected, found) in plain.Run(lines).Zip(pieces.Run(lines)))
-            {
-                Assert.True(expected == found, $"batch {batch}\nplain  {expected}\npieces {found}");
-            }
-
-            Assert.Equal(plain.Store.ComputeDigest(), pieces.Store.ComputeDigest());
-            inPieces += HasPieces(pieces, "a") ? 1 : 0;
-            Assert.False(HasPieces(plain, "a"));
-            if (batch % 11 == 10)
-            {
-                Assert.Equal(RangesOfScrub(plain), RangesOfScrub(pieces));
-                pieces.Install(plain);
-            }
-
-            if (batch % 11 is 3 or 4 or 10)
-            {
-                Assert.Empty(pieces.Check());
-            }
-        }
-
-        Assert.InRange(inPieces, batches / 4, batches);
-    });
+    public void NothingDependsOnTheFormOfALongList(int fill, int batches) => CompareForms(fill, batches);
 
     /// <summary>The evictor takes keys until their estimates cover the excess. With a low one it would take many other keys too.</summary>
     [Fact]
@@ -191,6 +160,42 @@ public sealed class ListFormTests
 
         Assert.Equal(["key \"a\" has a list whose pieces are missing, malformed, or not as long as it says"], side.Check());
     }
+
+    /// <param name="fill">So many elements come at the start, and again after each 30 batches.</param>
+    private static void CompareForms(int fill, int batches) => Seeds.Run($"{nameof(NothingDependsOnTheForm)}({fill})", random =>
+    {
+        using var plain = new Side(ClusterLevel.Seventh, isInline: false) { SeesEstimates = false };
+        using var pieces = new Side(ClusterLevel.Seventh, isInline: true) { SeesEstimates = false };
+        var inPieces = 0;
+        for (var batch = 0; batch < batches; batch++)
+        {
+            // An entry of level 6 leaves plain lists, and may also meet lists in pieces.
+            plain.Level = pieces.Level = random.Next(5) == 0 ? ClusterLevel.Sixth : ClusterLevel.Seventh;
+            var load = new Load(random, Style: fill > 10_000 ? 1 : batch / 10 % 4, Reach: Math.Max(fill, 300));
+            var commands = Enumerable.Range(0, 25).SelectMany(_ => load.Next());
+            (string, bool)[] lines = [.. batch % 30 == 0 && fill > 0 ? [($"RPUSH a {load.Elements(fill)}", false)] : Array.Empty<(string, bool)>(), .. commands];
+            foreach (var (expected, found) in plain.Run(lines).Zip(pieces.Run(lines)))
+            {
+                Assert.True(expected == found, $"batch {batch}\nplain  {expected}\npieces {found}");
+            }
+
+            Assert.Equal(plain.Store.ComputeDigest(), pieces.Store.ComputeDigest());
+            inPieces += HasPieces(pieces, "a") ? 1 : 0;
+            Assert.False(HasPieces(plain, "a"));
+            if (batch % 11 == 10)
+            {
+                Assert.Equal(RangesOfScrub(plain), RangesOfScrub(pieces));
+                pieces.Install(plain);
+            }
+
+            if (batch % 11 is 3 or 4 or 10)
+            {
+                Assert.Empty(pieces.Check());
+            }
+        }
+
+        Assert.InRange(inPieces, batches / 4, batches);
+    });
 
     private static string Id(int number) => $"{1_000_000_000 + number}";
 

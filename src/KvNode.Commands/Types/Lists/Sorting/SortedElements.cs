@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
@@ -29,9 +30,7 @@ internal sealed class SortedElements
         {
             elements.PayForSorting();
             texts?.PayForSorting();
-            var (isAlpha, sign) = (options.IsAlpha && !options.KeepsOrder, options.IsDescending ? -1 : 1);
-            indexes.AsSpan().Sort((left, right) => sign * (isAlpha ? CompareTexts(left, right) : CompareScores(left, right)) is var order and not 0
-                ? order : left - right);
+            Sort(indexes, isAlpha: options.IsAlpha && !options.KeepsOrder, options.IsDescending);
         }
         else if (options.IsDescending && (ownOrder == OwnOrder.Items || options.StoreAt > 0))
         {
@@ -95,6 +94,53 @@ internal sealed class SortedElements
         text = text.TrimStart(" \t\n\v\f\r"u8);
         score = 0;
         return text.IsEmpty || RespDouble.TryParse(text, out score);
+    }
+
+    /// <summary>Sorts by a number for each element, which takes no call for a comparison. Only elements with the same number are compared in full.</summary>
+    private void Sort(Span<int> indexes, bool isAlpha, bool isDescending)
+    {
+        var keys = new ulong[indexes.Length];
+        for (var i = 0; i < keys.Length; i++)
+        {
+            var key = isAlpha ? KeyOfText(i) : KeyOfScore(i);
+            keys[i] = isDescending ? ~key : key;
+        }
+
+        keys.AsSpan().Sort(indexes);
+        var sign = isDescending ? -1 : 1;
+        Comparison<int> compare = (left, right) => sign * (isAlpha ? CompareTexts(left, right) : CompareScores(left, right)) is var order and not 0 ? order : left - right;
+        var first = 0;
+        for (var end = 1; end <= keys.Length; end++)
+        {
+            if (end < keys.Length && keys[end] == keys[first])
+            {
+                continue;
+            }
+
+            if (end - first > 1)
+            {
+                indexes[first..end].Sort(compare);
+            }
+
+            first = end;
+        }
+    }
+
+    private ulong KeyOfScore(int index)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        ScoreBytes.Write(bytes, _elements.ScoreOf(index));
+        return BinaryPrimitives.ReadUInt64BigEndian(bytes);
+    }
+
+    /// <summary>The first bytes of the text. An element without one has the least key.</summary>
+    private ulong KeyOfText(int index)
+    {
+        var text = (_texts ?? _elements)[index];
+        Span<byte> first = stackalloc byte[sizeof(ulong)];
+        first.Clear();
+        text[..Math.Min(text.Length, first.Length)].CopyTo(first);
+        return _texts?.ScoreOf(index) == 0 ? 0 : BinaryPrimitives.ReadUInt64BigEndian(first);
     }
 
     private int CompareScores(int left, int right) =>
