@@ -17,6 +17,7 @@ internal readonly record struct ExtendedFloat
     // Beyond, a number is infinite, or too small to change any other, however many digits it has.
     private const int DecimalExponentMax = 2 * TextBytesMax;
 
+    private const int ShortBitsMax = 127;
     private const int Decimals = 17;
     private static readonly BigInteger Scale = BigInteger.Pow(10, Decimals);
 
@@ -70,7 +71,10 @@ internal readonly record struct ExtendedFloat
             return false;
         }
 
-        var value = BigInteger.Parse(Encoding.ASCII.GetString([.. whole, .. fraction]), NumberStyles.None, CultureInfo.InvariantCulture);
+        ReadOnlySpan<byte> joined = [.. whole, .. fraction];
+        var value = Utf8Parser.TryParse(joined, out ulong small, out _)
+            ? small
+            : BigInteger.Parse(Encoding.ASCII.GetString(joined), NumberStyles.None, CultureInfo.InvariantCulture);
         value = text[0] == (byte)'-' ? -value : value;
         exponent = Math.Clamp(exponent - fraction.Length, -DecimalExponentMax, DecimalExponentMax);
         var power = BigInteger.Pow(10, Math.Abs(exponent));
@@ -121,10 +125,10 @@ internal readonly record struct ExtendedFloat
     /// <summary>The number nearest to a fraction times a power of two. Of two that are equally near, it is the even one.</summary>
     private static ExtendedFloat Nearest(BigInteger numerator, BigInteger denominator, int exponent)
     {
-        // The quotient must have 64 bits. The difference of the lengths is its length, or one less.
+        // The quotient must have 64 bits. The difference of the lengths is its length, or one less, as it always is for a whole number.
         var shift = (int)(BigInteger.Abs(numerator).GetBitLength() - denominator.GetBitLength()) - MantissaBits;
-        var mantissa = DivideShifted(numerator, denominator, shift);
-        if (BigInteger.Abs(mantissa).GetBitLength() > MantissaBits)
+        var mantissa = denominator.IsOne ? default : DivideShifted(numerator, denominator, shift);
+        if (denominator.IsOne || BigInteger.Abs(mantissa).GetBitLength() > MantissaBits)
         {
             mantissa = DivideShifted(numerator, denominator, ++shift);
         }
@@ -140,9 +144,19 @@ internal readonly record struct ExtendedFloat
 
     private static BigInteger Divide(BigInteger numerator, BigInteger denominator)
     {
-        var quotient = BigInteger.DivRem(BigInteger.Abs(numerator), denominator, out var rest);
-        var compared = (rest << 1).CompareTo(denominator);
-        quotient += compared > 0 || (compared == 0 && !quotient.IsEven) ? 1 : 0;
+        // Most amounts fit into 128 bits, where no step allocates.
+        var size = BigInteger.Abs(numerator);
+        var quotient = size.GetBitLength() <= ShortBitsMax && denominator.GetBitLength() <= ShortBitsMax
+            ? DivideToEven((UInt128)size, (UInt128)denominator)
+            : DivideToEven(size, denominator);
         return numerator.Sign < 0 ? -quotient : quotient;
+    }
+
+    private static T DivideToEven<T>(T numerator, T denominator)
+        where T : IBinaryInteger<T>
+    {
+        var (quotient, rest) = T.DivRem(numerator, denominator);
+        var compared = (rest << 1).CompareTo(denominator);
+        return compared > 0 || (compared == 0 && T.IsOddInteger(quotient)) ? quotient + T.One : quotient;
     }
 }
