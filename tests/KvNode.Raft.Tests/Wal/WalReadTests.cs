@@ -87,9 +87,9 @@ public sealed class WalReadTests
         }
     }
 
-    /// <summary>The pool overwrites each window that it gets back, so a payload that pointed into one would be wrong.</summary>
+    /// <summary>The pool overwrites each window that it gets back, so a payload that pointed into one would be wrong. A guest has a pool of its own.</summary>
     [Fact]
-    public void LargeFramesAreReadThroughPooledMemory()
+    public Task LargeFramesAreReadThroughPooledMemory() => NodeScope.RunGuestAsync(static () =>
     {
         int[] lengths = [200_000, 100, 1_000_000, 300_000, 1_000_000];
         LongBufferPool.OfNode.Poisons = true;
@@ -110,7 +110,9 @@ public sealed class WalReadTests
             Assert.Equal(2 * lengths.Length, entries.Count);
             entries.ForEach(AssertIsTrue);
         }
-    }
+
+        return Task.FromResult(true);
+    });
 
     [Fact]
     public void AReadDoesNotScanTheSegment()
