@@ -33,7 +33,7 @@ internal ref struct ListValue(KeyspaceView view, ReadOnlySpan<byte> key) : IColl
 
     private readonly ReadOnlySpan<byte> Key => _items.Head.Key;
 
-    /// <inheritdoc cref="ListItems.this"/>
+    /// <inheritdoc cref="ListItems.this[long]"/>
     public readonly ReadOnlySpan<byte> this[long index] => _items[index];
 
     /// <inheritdoc cref="ListItems.Scan"/>
