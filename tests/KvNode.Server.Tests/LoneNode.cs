@@ -567,6 +567,12 @@ internal sealed class LoneNode : IDisposable
                 action();
             }
 
+            if (payload.IsEmpty && Barrier != ProposalStatus.Committed)
+            {
+                batch.Complete(new ProposalOutcome(Barrier));
+                return;
+            }
+
             var began = Posix.ThreadTime();
             if (payload.IsEmpty)
             {

@@ -21,6 +21,11 @@ internal static class PassReads
                 return Turn.Next;
             }
 
+            if (command.RunsScript && PassTrials.LacksOnlyRound(ref pass, args))
+            {
+                return pass.Hold(args, RoundWait.Instance, command);
+            }
+
             var estimate = new WorkEstimate(work, args);
             var outcome = ReadAttempt.Run(ref estimate, pass.Estimates(), pass.Reply, clock: null).Outcome;
             if (outcome == ReadOutcome.Cold)
@@ -200,7 +205,17 @@ internal static class PassReads
             }
 
             pass.Services.Proposer.Latency?.NoteIfSlow(command, args, pass.Sink, pass.Connection.Timer.Waits);
-            return ReadNow(ref pass, command, args);
+            return command.RunsScript ? ResumeScript(ref pass, command, args) : ReadNow(ref pass, command, args);
+        }
+
+        private static Turn ResumeScript(ref Pass pass, ReadCommand command, CommandArgs args)
+        {
+            if (pass.Session.Reader.Round is { Status: not ProposalStatus.Committed })
+            {
+                return AwaitLeader(ref pass, command, args);
+            }
+
+            return PassTrials.TryReadScript(ref pass, command, args) ? Turn.Next : pass.Defer(command, args, isSlow: true);
         }
     }
 

@@ -7,7 +7,7 @@ using KvNode.Storage;
 namespace KvNode.Server.Sessions;
 
 /// <summary>Tries a read on the pass's view although it may take long: DBSIZE, SCAN in a shard, or a script whose last runs were quick.</summary>
-/// <remarks>Most such reads take a microsecond, and the way to a slow thread and back takes fifty. A trial never joins a batch and never waits.
+/// <remarks>Most such reads take a microsecond, and the way to a slow thread and back takes fifty. A trial never joins a batch, and never waits for the disk.
 /// If anything stops it, the read runs again on a slow thread, as it would have without the trial.</remarks>
 internal static class PassTrials
 {
@@ -28,6 +28,11 @@ internal static class PassTrials
         quick.Note(args, isLong: true);
         return false;
     }
+
+    /// <summary>In a cluster, a quick script can have its trial after the read barrier that the clients of its loop share.</summary>
+    public static bool LacksOnlyRound(ref Pass pass, scoped CommandArgs script) =>
+        pass.Direct && !pass.IsSupervised && !IsPossible(ref pass)
+        && pass.Session.Reader.Round is null && pass.Session.Reader.WaitsForRounds(mayRide: false) && pass.Services.QuickReaders.AreShort(script);
 
     /// <summary>SCAN, RANDOMKEY and DBSIZE may have to wait for a hand-over of slots, but not if the view shows none.</summary>
     /// <inheritdoc cref="TryRead" path="/returns"/>

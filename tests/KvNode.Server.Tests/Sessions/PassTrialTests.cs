@@ -1,4 +1,5 @@
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 using Xunit;
 using static KvNode.Server.Tests.SearchNode;
 
@@ -65,6 +66,23 @@ public sealed class PassTrialTests : IDisposable
     }
 
     [Fact]
+    public void InAClusterAQuickScriptStaysOnItsLoopAfterABarrier()
+    {
+        const string Read = $"EVAL_RO {Script} 0 1 GET k";
+        using var node = new LoneNode(readsLocally: false);
+        using var client = node.ConnectOnLoop();
+        _ = client.Ask(Encode(Read));
+        var deferred = client.Session.Deferred;
+        node.Miss("SET k new");
+        NoteQuickRuns(node, Read);
+        Assert.Equal(("$3\r\nnew\r\n", deferred), (client.Ask(Encode(Read)), client.Session.Deferred));
+
+        node.Barrier = ProposalStatus.NoLeader;
+        NoteQuickRuns(node, Read);
+        Assert.StartsWith("-", client.Ask(Encode(Read)), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void ACountLeavesTheLoopOnlyAfterManyWrites()
     {
         Assert.Equal((":2\r\n", false), AskAndSeeDeferral("DBSIZE"));
@@ -87,18 +105,18 @@ public sealed class PassTrialTests : IDisposable
     private string AskOnLoop(string line)
     {
         var usual = Ask(line);
-        NoteQuickRuns(line);
+        NoteQuickRuns(_node, line);
         Assert.Equal((usual, false), AskAndSeeDeferral(line));
-        NoteQuickRuns(line);
+        NoteQuickRuns(_node, line);
         return usual;
     }
 
-    private void NoteQuickRuns(string line)
+    private static void NoteQuickRuns(LoneNode node, string line)
     {
         var args = CommandReader.Parse(Encode(line));
-        while (!_node.Services.QuickReaders.AreShort(args))
+        while (!node.Services.QuickReaders.AreShort(args))
         {
-            _node.Services.QuickReaders.Note(args, isLong: false);
+            node.Services.QuickReaders.Note(args, isLong: false);
         }
     }
 }
