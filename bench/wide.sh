@@ -196,7 +196,8 @@ print_list_bytes() {
 [ -z "$VIA" ] || check_words "follower shards script http" "$VIA"
 for filter in "$@"; do [ -n "$(choose "$filter")" ] || { say "bench: '$filter' is no family and no load of $table"; exit 64; }; done
 [ "$VIA$#" != http0 ] || set -- "${http_sample[@]}"
-choose "$@" | { [ "$VIA" = script ] && grep -vE "$not_in_scripts" || cat; } >"$work/loads"
+choose "$@" >"$work/loads"
+[ "$VIA" != script ] || sed -i -E "/$not_in_scripts/d" "$work/loads"
 [ -s "$work/loads" ] || { say "bench: a script can run none of these loads"; exit 64; }
 [ -z "$PROFILES" ] || mkdir -p "$PROFILES"
 need_release_program
