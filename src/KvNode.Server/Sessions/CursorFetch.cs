@@ -8,7 +8,7 @@ internal static class CursorFetch
     /// <summary>This node does not know the cursor, and another member may have given it out.</summary>
     /// <param name="word">As the client has sent it.</param>
     public static bool IsNeeded(SessionServices services, ReadOnlySpan<byte> word) =>
-        services.Executor.Cursors.IsUnknown(word, out var cursor) && PossibleOwners(services, cursor).Any();
+        services.Executor.Cursors.IsUnknown(word, out var cursor) && PossibleOwners(services, cursor).Count > 0;
 
     /// <param name="word">As the client has sent it.</param>
     public static async ValueTask RunAsync(SessionServices services, byte[] word)
@@ -28,14 +28,17 @@ internal static class CursorFetch
         }
     }
 
-    private static IEnumerable<ulong> PossibleOwners(SessionServices services, ulong cursor)
+    private static List<ulong> PossibleOwners(SessionServices services, ulong cursor)
     {
+        var owners = new List<ulong>();
         foreach (var member in services.Node.Status.Members)
         {
             if (member.Id != services.Executor.Cursors.Node && ScanCursors.IsOf(cursor, member.Id))
             {
-                yield return member.Id;
+                owners.Add(member.Id);
             }
         }
+
+        return owners;
     }
 }
