@@ -78,7 +78,8 @@ public sealed class RestartSettingsTests : IDisposable
         using var first = Start(_first, $"redis-server etc/main {Files} --requirepass pw");
         using (var joined = Start(_second, line))
         {
-            RedisLine.Until(() => File.Exists(_second.Directory.Sub("own/position")) && Ask(_second, "SET", "victim", Value) == "+OK", () => joined.ErrorText);
+            // A start looks at the first key. It must not find the damage, or the repair would begin before the test is ready.
+            RedisLine.Until(() => File.Exists(_second.Directory.Sub("own/position")) && Ask(_second, "MSET", "first", "1", "next", "2", "victim", Value) == "+OK", () => joined.ErrorText);
             joined.Signal(Posix.SignalTerminate);
             _ = joined.WaitForExit(RedisLine.Patience);
         }

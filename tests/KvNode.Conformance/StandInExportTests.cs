@@ -67,6 +67,48 @@ public sealed class StandInExportTests : IDisposable
     }
 
     [Fact]
+    public void RedissFlagsExportWithoutTheWord()
+    {
+        Stop(StartRedis(Oracle.Redis8, Volume), "SET old 1", "SAVE");
+        using (var node = new ChildProcess(new ChildStart { Program = _line.Program, Arguments = ["--bind", "127.0.0.1", "--port", $"{_line.Port}", "--dir", Volume] }))
+        {
+            _ = node.LogWith("Listening on");
+            Run("SET last 1");
+            Assert.Equal(0, Terminate(node));
+        }
+
+        Assert.Equal(":2", Do(StartRedis(Oracle.Redis8, Volume), "DBSIZE"));
+    }
+
+    /// <summary>Redis keeps a stream's nodes as the file has them. With larger ones it would evict keys at its start.</summary>
+    [Theory]
+    [InlineData(Oracle.Redis7)]
+    [InlineData(Oracle.Redis8)]
+    [InlineData(Oracle.Valkey9)]
+    public void AStreamComesBackAsSmallAsItWas(Oracle oracle)
+    {
+        const string Edges = "0 127 128 -1 4095 4096 -4096 -4097 32767 32768 -32768 -32769 8388607 8388608 -8388608 -8388609 2147483647 2147483648 -2147483648 "
+            + "-2147483649 9223372036854775807 9223372036854775808 -9223372036854775808 -0 007 +1 1.5 text";
+        var redis = StartRedis(oracle, Volume);
+        _ = Do(redis, "EVAL for\ti=1,5000\tdo\tredis.call('XADD','s',(i*70)..'-1','temperature',i%40,'device',i)end 0");
+        _ = Do(redis, [.. Edges.Split(' ').SelectMany(static text => (string[])[$"XADD edges * 7 {text}", $"XADD edges * {text} 7", $"XADD edges * 7 {text} 7 8"])]);
+        var before = (Do(redis, "XRANGE s - +"), Do(redis, "XRANGE edges - +"), Do(redis, "XREVRANGE edges + -"));
+        var bytes = BytesOfStream(redis);
+        _ = Stop(redis, "SAVE");
+        using (var node = Start())
+        {
+            Run("SET k 1");
+            Assert.Equal(0, Terminate(node));
+        }
+
+        var back = StartRedis(oracle, Volume, "--sanitize-dump-payload", "yes");
+        Assert.Equal((":3", before), (Do(back, "DBSIZE"), (Do(back, "XRANGE s - +"), Do(back, "XRANGE edges - +"), Do(back, "XREVRANGE edges + -"))));
+        Assert.InRange(BytesOfStream(back), 0, bytes * 1.05);
+
+        static long BytesOfStream(RedisProcess server) => long.Parse(Do(server, "MEMORY USAGE s SAMPLES 0").AsSpan(1), CultureInfo.InvariantCulture);
+    }
+
+    [Fact]
     public void ACopyOverTheDumpLeavesTheAppendOnlyFilesAlone()
     {
         string[] flags = ["--appendonly", "yes"];

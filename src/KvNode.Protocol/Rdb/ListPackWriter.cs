@@ -48,6 +48,48 @@ internal static class ListPackWriter
         WriteLength(to, entry.Length);
     }
 
+    /// <summary>Writes a text as Redis does: as the shortest number, if it is one.</summary>
+    public static void WriteShortest(RespWriter to, ReadOnlySpan<byte> text)
+    {
+        if (text.Length <= CommandNumbers.TextBytesMax && CommandNumbers.TryParse(text, out var number))
+        {
+            WriteShortest(to, number);
+        }
+        else
+        {
+            Write(to, text);
+        }
+    }
+
+    public static void WriteShortest(RespWriter to, long number)
+    {
+        if (number is >= 0 and < 128 or < int.MinValue or > int.MaxValue)
+        {
+            Write(to, number);
+            return;
+        }
+
+        // The marks F1, F2 and F3 stand for 2, 3 and 4 bytes.
+        var bytes = number switch
+        {
+            >= short.MinValue and <= short.MaxValue => 2,
+            >= -(1 << 23) and < 1 << 23 => 3,
+            _ => 4,
+        };
+        Span<byte> entry = stackalloc byte[1 + sizeof(int)];
+        entry[0] = (byte)(LongString - 1 + bytes);
+        BinaryPrimitives.WriteInt32LittleEndian(entry[1..], (int)number);
+        entry = entry[..(1 + bytes)];
+        if (number is >= -(1 << 12) and < 1 << 12)
+        {
+            BinaryPrimitives.WriteUInt16BigEndian(entry, (ushort)(0xC000 | (number & 0x1FFF)));
+            entry = entry[..sizeof(ushort)];
+        }
+
+        to.Raw(entry);
+        WriteLength(to, entry.Length);
+    }
+
     /// <summary>Writes the whole as a string of a payload.</summary>
     /// <param name="first">Entries that stand before the others.</param>
     public static void Close(RespWriter to, ReadOnlySpan<byte> first, ReadOnlySpan<byte> others, int count)

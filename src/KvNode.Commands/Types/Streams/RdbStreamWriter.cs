@@ -10,6 +10,7 @@ namespace KvNode.Commands.Types.Streams;
 /// nodes       how many; each: string of 16 bytes, the id that the node's entries are relative to | string, a list pack
 /// list pack   entries, deleted ones, fields that entries share, those fields, 0
 ///             each entry: flags, ms, number, how many fields, field, value, ..., how many elements
+///             with the flag 2 it has the shared fields: flags, ms, number, value, ..., how many elements
 /// stream      length | last id 2 | first id 2 | greatest deleted id 2 | entries added           all as lengths are written
 /// groups      how many; each: name | last id 2 | entries read | how many pending; each: id 16, time 8, deliveries
 ///             how many consumers; each: name | seen at 8 | from type 21 on: active at 8 | how many pending; each: id 16
@@ -21,10 +22,6 @@ namespace KvNode.Commands.Types.Streams;
 /// </remarks>
 internal static class RdbStreamWriter
 {
-    // As a Redis cuts them by default.
-    private const int NodeEntriesMax = 100;
-    private const int NodeBytesMax = 4096;
-
     /// <summary>PERSISTED. Behind a value of type 19 these bytes may stand, then the active time of each consumer. Redis ignores them.</summary>
     public static ReadOnlySpan<byte> ActiveTimesMark => "KVAT"u8;
 
@@ -66,19 +63,20 @@ internal static class RdbStreamWriter
 
     /// <summary>Writes the value without its type byte.</summary>
     /// <param name="type">15, 19, 21 or 27.</param>
+    /// <param name="isPacked">See <see cref="RdbStreamNode"/>.</param>
     /// <param name="written">Called after each small step, and may take the bytes out of the writer. Then only one node is in memory, and the
     /// entries are read twice, because the number of nodes stands first.</param>
-    public static void Write(RespWriter to, ref StreamValue stream, byte type, Action? written)
+    public static void Write(RespWriter to, ref StreamValue stream, byte type, bool isPacked, Action? written)
     {
         using (var nodes = new RespWriter { BytesMax = to.BytesMax })
         {
-            RdbWriter.WriteLength(to, WriteNodes(nodes, ref stream, written is null ? null : nodes.Reset + written));
+            RdbWriter.WriteLength(to, WriteNodes(nodes, ref stream, isPacked, written is null ? null : nodes.Reset + written));
             to.Raw(nodes.Written);
         }
 
         if (written is not null)
         {
-            _ = WriteNodes(to, ref stream, written);
+            _ = WriteNodes(to, ref stream, isPacked, written);
         }
 
         WriteRest(to, ref stream, type, written);
@@ -95,30 +93,22 @@ internal static class RdbStreamWriter
     }
 
     /// <returns>The number of nodes.</returns>
-    private static long WriteNodes(RespWriter nodes, ref StreamValue stream, Action? written)
+    private static long WriteNodes(RespWriter nodes, ref StreamValue stream, bool isPacked, Action? written)
     {
-        using var node = new RespWriter { BytesMax = nodes.BytesMax };
+        using var node = new RdbStreamNode(nodes.BytesMax, isPacked);
         using var entries = stream.Scan(default, StreamId.Last);
-        var (count, inNode, elements, first) = (0L, 0, 0, default(StreamId));
+        var count = 0L;
         var hasMore = entries.MoveNext();
         while (hasMore)
         {
-            if (inNode == 0)
-            {
-                // Every entry is relative to the node's first one.
-                first = entries.Id;
-                RdbWriter.WriteLength(nodes, StreamId.Bytes);
-                WritePlainId(nodes, first);
-                count++;
-            }
-
-            elements += WriteEntry(node, entries.Id, first, entries.Value);
-            inNode++;
+            node.Add(entries.Id, entries.Value);
             hasMore = entries.MoveNext();
-            if (!hasMore || inNode == NodeEntriesMax || node.Length >= NodeBytesMax)
+            if (!hasMore || node.IsFull)
             {
-                CloseNode(nodes, node, inNode, elements);
-                (inNode, elements) = (0, 0);
+                RdbWriter.WriteLength(nodes, StreamId.Bytes);
+                WritePlainId(nodes, node.First);
+                node.Close(nodes);
+                count++;
                 written?.Invoke();
             }
         }
@@ -148,34 +138,6 @@ internal static class RdbStreamWriter
             WriteConsumers(to, ref stream, group, type, written);
             written?.Invoke();
         }
-    }
-
-    /// <returns>The elements written.</returns>
-    private static int WriteEntry(RespWriter node, StreamId id, StreamId first, ReadOnlySpan<byte> entry)
-    {
-        var fields = new StreamFields(entry);
-        ListPackWriter.Write(node, 0);
-        ListPackWriter.Write(node, unchecked((long)(id.Ms - first.Ms)));
-        ListPackWriter.Write(node, unchecked((long)(id.Number - first.Number)));
-        ListPackWriter.Write(node, fields.Words / 2);
-        for (var i = fields.Words; i > 0; i--)
-        {
-            ListPackWriter.Write(node, fields.Next());
-        }
-
-        ListPackWriter.Write(node, fields.Words + 4);
-        return fields.Words + 5;
-    }
-
-    private static void CloseNode(RespWriter nodes, RespWriter node, int entries, int elements)
-    {
-        using var head = new RespWriter();
-        ListPackWriter.Write(head, entries);
-        ListPackWriter.Write(head, 0);
-        ListPackWriter.Write(head, 0);
-        ListPackWriter.Write(head, 0);
-        ListPackWriter.Close(nodes, head.Written, node.Written, elements + 4);
-        node.Reset();
     }
 
     private static void WriteGroup(RespWriter to, in StreamValue stream, in StreamGroup group, byte type, Action? written)

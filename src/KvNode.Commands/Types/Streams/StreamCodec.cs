@@ -34,7 +34,7 @@ internal sealed class StreamCodec : IRdbCodec
     public void WriteAs(byte type, RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step)
     {
         var stream = db.Stream(key);
-        RdbStreamWriter.Write(to, ref stream, type, step);
+        RdbStreamWriter.Write(to, ref stream, type, isPacked: true, step);
     }
 
     /// <summary>Only a stream that uses XNACK or IDMP needs Redis 8.8. Active times alone must not keep a stream from Redis 7.0.</summary>
@@ -44,7 +44,7 @@ internal sealed class StreamCodec : IRdbCodec
         var needed = reader == PayloadReader.OldestRedis ? RdbTypes.Stream : RdbStreamWriter.TypeOf(ref stream);
         var type = reader == PayloadReader.Unknown && needed == RdbTypes.StreamWithActiveTimes ? RdbTypes.Stream : needed;
         RdbWriter.WriteType(to, type);
-        RdbStreamWriter.Write(to, ref stream, type, written: null);
+        RdbStreamWriter.Write(to, ref stream, type, isPacked: false, written: null);
         if (type != needed)
         {
             RdbStreamWriter.WriteActiveTimes(to, stream);

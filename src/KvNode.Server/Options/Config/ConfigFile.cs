@@ -161,17 +161,18 @@ internal sealed class ConfigFile
         };
     }
 
-    /// <summary>A new node that is started as <c>kvnode redis.conf</c> obeys that file's lines about Redis's files too.</summary>
+    /// <summary>A new node that is started with a redis.conf, or with Redis's flag <c>--dir</c>, obeys the lines about Redis's files too.</summary>
     private ExportOptions? FindExport(string directory)
     {
-        var replacesRedis = ReplacesRedisIn(directory);
-        var isOfNewNode = !replacesRedis && _arguments.Files is [_, ..] && ExportOptions.AreWanted(_lines) && ClusterRecovery.IsNew(directory);
+        var hasDirFlag = _lines.Last("dir") is { Origin: ConfigOrigin.Argument };
+        var replacesRedis = _arguments.NamesRedis || ((!_hasOnlyFlags || hasDirFlag) && HasFilesOfRedis(directory));
+        var isOfNewNode = !replacesRedis && (_arguments.Files is [_, ..] || hasDirFlag) && ExportOptions.AreWanted(_lines) && ClusterRecovery.IsNew(directory);
         return replacesRedis || isOfNewNode ? ExportOptions.Of(_lines, _warnings) with { IsValkey = _arguments.NamesValkey, IsOfNewNode = isOfNewNode } : null;
     }
 
-    /// <summary>Without the word <c>redis-server</c>, a Redis's file and its data show that the node has taken its place. Its backup job still copies that data.</summary>
-    private bool ReplacesRedisIn(string directory) => _arguments.NamesRedis
-        || (!_hasOnlyFlags && (RedisFiles.Of(_lines, isComplete: true).FindAny(directory) is not null || File.Exists(Path.Combine(directory, DataFiles.RedisExported))));
+    /// <summary>Without the word <c>redis-server</c>, a Redis's settings and its data show that the node has taken its place. Its backup job still copies that data.</summary>
+    private bool HasFilesOfRedis(string directory) =>
+        RedisFiles.Of(_lines, isComplete: true).FindAny(directory) is not null || File.Exists(Path.Combine(directory, DataFiles.RedisExported));
 
     private void AddFlag(ConfigLine line, ISetting setting)
     {

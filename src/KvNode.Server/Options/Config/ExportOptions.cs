@@ -19,7 +19,7 @@ internal sealed record ExportOptions
     /// <summary>The command line begins with <c>valkey-server</c>.</summary>
     public bool IsValkey { get; init; }
 
-    /// <summary>The node exports only because it is new, and its redis.conf asks for Redis's files.</summary>
+    /// <summary>The node exports only because it is new, and its settings ask for Redis's files.</summary>
     public bool IsOfNewNode { get; init; }
 
     private bool? SavesAtTerminate { get; init; }
