@@ -84,6 +84,21 @@ public sealed class ExpiryTests
         Assert.True(clock.Elapsed < TimeSpan.FromSeconds(Keys - 1), $"{Keys} keys took {clock.Elapsed}");
     }
 
+    /// <summary>A node finds expired keys only after the flush that follows the CONFIG SET. The leader has by then stopped to move the clock.</summary>
+    [Fact]
+    public void AFollowerWithASlowFlushTellsOfTheFirstExpiredKey()
+    {
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { WithFaults = true, Environment = new Dictionary<string, string> { ["KVFAULT_THREAD"] = "kv-flush" } });
+        var leader = cluster.WaitForLeader();
+        var follower = cluster.SomeFollower(leader);
+        follower.Faults.Set("fsync=delay:1500");
+        Assert.Equal("+OK", Harness.Cluster.Ask(leader, "CONFIG", "SET", "notify-keyspace-events", "Ex").ToString());
+        using var subscriber = Harness.Cluster.Connect(follower);
+        _ = subscriber.Call("SUBSCRIBE", "__keyevent@0__:expired");
+        Assert.Equal("+OK", Harness.Cluster.Ask(leader, "SET", "k", "v", "PX", "20").ToString());
+        Assert.Equal("k", subscriber.Read()[2].Text);
+    }
+
     /// <returns>The cluster's time at which the key expires, in milliseconds.</returns>
     private static long SetExpiring(ClusterNode node, TimeSpan life)
     {

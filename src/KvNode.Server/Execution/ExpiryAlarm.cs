@@ -1,4 +1,5 @@
 using KvNode.Commands.PubSub;
+using KvNode.Commands.PubSub.Events;
 using KvNode.Raft;
 using KvNode.Storage;
 
@@ -6,7 +7,7 @@ namespace KvNode.Server.Execution;
 
 /// <summary>Moves the state's clock as soon as a key expires, while somebody wants to hear of it at once. Otherwise the clock moves once a
 /// second.</summary>
-/// <remarks>The cluster's subscribers need the leader's alarm only. Clients that cache need that of their own node.</remarks>
+/// <remarks>The cluster's subscribers need the leader's alarm, and that of their own node only if it is behind. Clients that cache need that of their own node.</remarks>
 internal sealed class ExpiryAlarm : OwnReplies, IDisposable
 {
     // The store calls when a key comes that expires earlier than all others.
@@ -31,8 +32,14 @@ internal sealed class ExpiryAlarm : OwnReplies, IDisposable
         WaitFor(IdleMilliseconds);
     }
 
+    private bool MovesAtOnce => _channels.Tracking.IsOn || (_channels.Events.WantsExpired && _engine.Status.Role == RaftRole.Leader);
+
+    /// <summary>Keys have expired by the applied clock, and this node's subscribers have not heard of them. A node finds such keys only while it applies an entry,
+    /// and not before the flush that follows the start of its watch. The leader may have finished by then, and an idle cluster would never make another entry.</summary>
+    private bool IsBehind => _channels.Events.WantsExpired && _store.NextExpiryMs <= _store.ClockMs && _channels.Events.Listeners.Hear(_channels.Events.Kinds) != KeyEventKinds.None;
+
     /// <summary>The clock has moved. More keys may be due already.</summary>
-    protected override void Take(ReadOnlySpan<byte> replies, int operations) => WaitFor(replies.StartsWith(":"u8) ? 0 : IdleMilliseconds);
+    protected override void Take(ReadOnlySpan<byte> replies, int operations) => WaitFor(replies.StartsWith(":"u8) && MovesAtOnce ? 0 : IdleMilliseconds);
 
     public void Dispose() => _timer.Dispose();
 
@@ -44,7 +51,7 @@ internal sealed class ExpiryAlarm : OwnReplies, IDisposable
             return;
         }
 
-        if (_store.IsClockHeld || (!_channels.Tracking.IsOn && !(_channels.Events.WantsExpired && _engine.Status.Role == RaftRole.Leader)))
+        if (_store.IsClockHeld || !(MovesAtOnce || IsBehind))
         {
             WaitFor(IdleMilliseconds);
             return;
