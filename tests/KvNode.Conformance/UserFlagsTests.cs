@@ -71,6 +71,22 @@ public sealed class UserFlagsTests : IDisposable
     }
 
     [Fact]
+    public void AUserThatTheFileSwitchesOffLosesItsConnections()
+    {
+        var file = _directory.Sub("users.acl");
+        File.WriteAllText(file, "user ann on >pw ~* +@all\nuser ben on >pw ~* +@all\n");
+        using var node = Start("--acl-file", file);
+        using var ann = node.Connect();
+        using var ben = node.Connect();
+        Assert.Equal(("+OK", "+OK"), (ann.Text("AUTH", "ann", "pw"), ben.Text("AUTH", "ben", "pw")));
+        File.WriteAllText(file, "user ann off >pw ~* +@all\nuser ben on >next ~* +@all\n");
+        Assert.Equal("+OK", ben.Text("ACL", "LOAD"));
+        _ = Assert.ThrowsAny<IOException>(() => ann.Text("ACL", "SETUSER", "ann", "on"));
+        Assert.Contains("user ann off", ben.Text("ACL", "LIST"), StringComparison.Ordinal);
+        Assert.Equal(("+OK", "+OK"), (ben.Text("ACL", "SETUSER", "ann", "on"), ben.Text("AUTH", "ann", "pw")));
+    }
+
+    [Fact]
     public void ADeletedUserOfTheFileDoesNotComeBack()
     {
         var file = _directory.Sub("users.acl");

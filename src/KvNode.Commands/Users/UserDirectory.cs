@@ -260,7 +260,7 @@ internal sealed class UserDirectory : IFeature
                 _bytes += record.Length - (isKnown ? before.Length : -key.Length);
                 LineRecord.KeepGrants(view, In(view).GetValueOrDefault(name));
                 view.SetString(key, record);
-                Set(name, RightsOf(record));
+                SetFromFile(name, RightsOf(record));
             }
         }
     }
@@ -282,6 +282,18 @@ internal sealed class UserDirectory : IFeature
     }
 
     private static UserRights RightsOf(ReadOnlySpan<byte> record) => UserRights.From(Encoding.Latin1.GetString(record).Split('\n'));
+
+    /// <summary>People revoke a user by writing <c>off</c> into its line. Its open connections could switch it on again, so they end, as those of a
+    /// deleted user do. Connections of <c>default</c> stay, because they may not have logged in yet.</summary>
+    private void SetFromFile(string name, UserRights rights)
+    {
+        if (!rights.IsOn && name != User.DefaultName && (_stagedUsers ?? _users).GetValueOrDefault(name) is { Rights.IsOn: true })
+        {
+            Delete(name);
+        }
+
+        Set(name, rights);
+    }
 
     private void Set(string name, UserRights rights)
     {
