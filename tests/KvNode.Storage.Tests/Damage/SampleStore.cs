@@ -3,6 +3,7 @@ using System.IO.Hashing;
 using System.Text;
 using KvNode.Storage.Lmdb;
 using KvNode.Storage.Snapshots;
+using Xunit;
 
 namespace KvNode.Storage.Tests;
 
@@ -21,7 +22,14 @@ internal sealed class SampleStore(string directory, PageScope scope)
     private const int Keys = 400;
 
     private static readonly ValueLayout Maps = new((ValueKind)1) { ItemKinds = "m", Packing = ItemPacking.ByName };
-    private static readonly ValueLayout TimedMaps = new(ItemTimes.Tag) { PlainTag = Maps.Tag, ItemKinds = ItemTimes.Kinds, MetadataBytes = ItemTimes.MetadataBytes };
+    private static readonly ValueLayout TimedMaps = new(ItemTimes.Tag)
+    {
+        PlainTag = Maps.Tag,
+        ItemKinds = ItemTimes.Kinds,
+        MetadataBytes = ItemTimes.MetadataBytes,
+        Packing = ItemPacking.Timed,
+    };
+
     private static readonly ValueLayout Lists = new(ValueLayout.ListTag) { ItemKinds = "l", MetadataBytes = sizeof(long), Packing = ItemPacking.Numbered };
     private static readonly int[] Databases = [0, 1, 20, KeyspaceView.SystemDatabase];
 
@@ -193,6 +201,9 @@ internal sealed class SampleStore(string directory, PageScope scope)
             case 10 or 12 or 14 or 15:
                 WriteMap(view, key, seed, items: i % 80 == 10 ? 3 : i == 12 ? 200 : 12, hasTimes: i % 80 == 14);
                 break;
+            case 56 when i < 100:
+                WriteHeadWithTimes(view, key, seed);
+                break;
             case 18 when i < 100:
                 WriteMap(view, key, seed, items: 11, hasTimes: false, valueBytes: 150);
                 break;
@@ -221,6 +232,25 @@ internal sealed class SampleStore(string directory, PageScope scope)
         }
 
         map.Save();
+    }
+
+    /// <summary>One of the fields has a time. The head holds all fields, and their times.</summary>
+    private static void WriteHeadWithTimes(WriteView view, byte[] key, int seed)
+    {
+        view.Discard(key);
+        var map = new Collection(view, key, Maps.Tag);
+        for (var item = 0; item < 12; item++)
+        {
+            _ = map.Put(Collection.Member, Bytes($"field{item:D3}"), Noise(seed + item, 10));
+        }
+
+        var time = ItemTimes.WriteNumber(new byte[sizeof(long)], StartMs + MonthMs);
+        map.SetTimes(new ItemTimes(StartMs + MonthMs, StartMs + MonthMs, map.Items, Timed: 1));
+        map.Put(ItemTimes.ByMember, "field011"u8, time, isNew: true);
+        map.Put(ItemTimes.ByTime, [.. time, .. "field011"u8], default, isNew: true);
+        map.Put(ItemTimes.CountByTime, time, ItemTimes.WriteNumber(new byte[sizeof(long)], 1), isNew: true);
+        map.Save();
+        Assert.True(view.Layers.TryGetKey(view.Table, key, out var stored) && ValueHead.IsInline(stored));
     }
 
     /// <summary>It has a run at each end, and a tree with blocks, a long element and a removed one.</summary>
@@ -342,7 +372,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
             foreach (var i in Numbers(database))
             {
                 _ = Ask($"{name} key {i}", () => Read(view, KeyOf(i)));
-                if (i % 80 is 10 or 12 or 14)
+                if (i % 80 is 10 or 12 or 14 || i is 18 or 56)
                 {
                     _ = Ask($"{name} items {i}", () => WalkItems(view, KeyOf(i), isDescending: false));
                     _ = Ask($"{name} items {i} backwards", () => WalkItems(view, KeyOf(i), isDescending: true));
