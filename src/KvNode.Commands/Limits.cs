@@ -21,6 +21,15 @@ internal static class CommandLimits
     /// <summary>The longest text of one setting of the cluster, such as a password.</summary>
     public const int SettingTextMax = 64 * KiB;
 
+    /// <summary>PERSISTED, as are the four after it: they decide whether a CONFIG SET succeeds.</summary>
+    public const int NamespacesMax = 64;
+    public const int NamespaceNameBytesMax = 64;
+    public const int NamespacePrefixesMax = 32;
+    public const int NamespacePrefixBytesMax = 256;
+
+    /// <summary>The greatest limit of a namespace. The sum of all cannot overflow.</summary>
+    public const long NamespaceBytesMax = 1L << 54;
+
     /// <summary>Kinds of requests that a node counts apart, among those that shards would refuse.</summary>
     public const int ForecastKindsMax = 256;
 

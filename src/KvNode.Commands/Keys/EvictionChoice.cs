@@ -34,9 +34,9 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
     /// <summary>A walk begins with a seek, so it looks for so many keys at least.</summary>
     private const int CandidatesMin = 128;
 
-    private readonly EvictionOrder _order = settings.EvictionOrder;
-    private readonly bool _evictsAnyKey = settings.EvictsAnyKey;
-    private readonly KeySweep _sweep = new(onlyExpiring: !settings.EvictsAnyKey, isByExpiry: settings.EvictionOrder == EvictionOrder.SoonestExpiry);
+    private readonly EvictionOrder _order = settings.Policy.Order;
+    private readonly bool _evictsAnyKey = settings.Policy.EvictsAnyKey;
+    private readonly KeySweep _sweep = new(onlyExpiring: !settings.Policy.EvictsAnyKey, isByExpiry: settings.Policy.Order == EvictionOrder.SoonestExpiry);
 
     // The least valuable first. A key stays until it is gone, or has risen above the threshold.
     private readonly List<Candidate> _candidates = [];

@@ -117,7 +117,7 @@ internal static class ObjectCommands
     private static bool HasLfuPolicy(KeyspaceView view)
     {
         using var paused = view.Meter.Pause();
-        return ClusterSettings.In(view).EvictionOrder == EvictionOrder.LeastFrequent;
+        return ClusterSettings.In(view).OrderOfUses == EvictionOrder.LeastFrequent;
     }
 
     private static void IdleTime(ref ReadContext cx)

@@ -12,7 +12,7 @@ namespace KvNode.Commands.Settings;
 /// <remarks>A default is a part of the log's meaning: another one needs a new cluster level. PERSISTED, in
 /// <see cref="KeyspaceView.SystemDatabase"/>:
 /// <code>
-/// 'c'  -> for each setting that has not its default, and each of Idle: name, blank, value, line feed
+/// 'c'  -> for each setting that has not its default, each of Idle, and each namespace: name, blank, value, line feed
 /// </code></remarks>
 internal sealed record ClusterSettings
 {
@@ -74,12 +74,11 @@ internal sealed record ClusterSettings
             "maxmemory", 0, long.MaxValue, "Bytes that the live keys and values may take; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",
             static settings => settings.MaxMemoryBytes, static (settings, value) => settings with { MaxMemoryBytes = value }),
         ClusterSetting.Word(
-            "maxmemory-policy",
-            ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"],
+            "maxmemory-policy", EvictionPolicy.Names,
             "`noeviction` deletes no keys beyond `maxmemory`. The `volatile` policies delete only keys that expire. "
             + "The order is by last use (`lru`), frequency (`lfu`), expiry (`ttl`) or random.",
-            static settings => settings.EvictionPolicy,
-            static (settings, value) => settings with { EvictionPolicy = value }),
+            static settings => settings.Policy.Name,
+            static (settings, value) => settings with { Policy = EvictionPolicy.Find(value)! }),
         ClusterSetting.Number(
             "slowlog-log-slower-than", -1, long.MaxValue, "Microseconds that a command runs before `SLOWLOG` shows it; -1 is never.",
             static settings => settings.SlowLogMicroseconds, static (settings, value) => settings with { SlowLogMicroseconds = value }),
@@ -337,23 +336,23 @@ internal sealed record ClusterSettings
     /// <summary>0: no limit.</summary>
     public long MaxMemoryBytes { get; private init; }
 
-    /// <summary>Redis's name of it.</summary>
-    public string EvictionPolicy { get; private init; } = "noeviction";
+    /// <summary><c>maxmemory-policy</c>. A namespace with a limit has its own.</summary>
+    public EvictionPolicy Policy { get; private init; } = EvictionPolicy.None;
 
-    public EvictionOrder EvictionOrder => EvictionPolicy switch
-    {
-        "allkeys-lru" or "volatile-lru" => EvictionOrder.LeastRecent,
-        "allkeys-lfu" or "volatile-lfu" => EvictionOrder.LeastFrequent,
-        "allkeys-random" or "volatile-random" => EvictionOrder.Random,
-        "volatile-ttl" => EvictionOrder.SoonestExpiry,
-        _ => EvictionOrder.None,
-    };
+    /// <summary>Keys outside the limited namespaces may be evicted.</summary>
+    public bool OtherEvicts => MaxMemoryBytes > 0 && Policy.Evicts;
 
-    /// <summary>Keys beyond the limit are deleted.</summary>
-    public bool Evicts => EvictionOrder != EvictionOrder.None;
+    /// <summary>The order of the policies that count uses, which is the same for all of them; otherwise <see cref="EvictionOrder.None"/>.</summary>
+    public EvictionOrder OrderOfUses =>
+        Namespaces.All.Select(static space => space.Policy).Append(Policy).FirstOrDefault(static policy => policy.CountsUses)?.Order ?? EvictionOrder.None;
 
-    /// <summary>Also those that do not expire.</summary>
-    public bool EvictsAnyKey => EvictionPolicy.StartsWith("allkeys-", StringComparison.Ordinal);
+    public NamespaceSet Namespaces { get; init; } = NamespaceSet.None;
+
+    /// <summary>Several applications share the cluster. It is false below cluster level 7.</summary>
+    public bool HasNamespaces => Namespaces.All.Count > 0;
+
+    /// <summary>The <see cref="Rows"/>, and one for each namespace.</summary>
+    public IEnumerable<ClusterSetting> PresentRows => RowsWith(Namespaces.All.Select(static space => space.SettingName));
 
     public long SlowLogMicroseconds { get; private init; } = 10_000;
 
@@ -441,8 +440,12 @@ internal sealed record ClusterSettings
     public static ClusterSetting? Find(ReadOnlySpan<byte> name)
     {
         var word = Encoding.Latin1.GetString(name);
-        return StoredRows.Concat(FixedRows).FirstOrDefault(row => row.Name.Equals(word, StringComparison.OrdinalIgnoreCase));
+        return StoredRows.Concat(FixedRows).FirstOrDefault(row => row.Name.Equals(word, StringComparison.OrdinalIgnoreCase)) ?? NamespaceSet.FindRow(word);
     }
+
+    /// <summary>The <see cref="Rows"/>, and a row for each of these names that is the setting of a namespace.</summary>
+    public static IEnumerable<ClusterSetting> RowsWith(IEnumerable<string> names) =>
+        Rows.Concat(names.Distinct(StringComparer.Ordinal).Select(NamespaceSet.FindRow).OfType<ClusterSetting>());
 
     /// <summary>The hash of a password, or the hash itself: <c>#</c> and 64 digits.</summary>
     private static string PasswordRule(string text) => text is "" || PasswordHash.IsRule(text) ? text : "#" + PasswordHash.Of(Encoding.Latin1.GetBytes(text));
@@ -462,6 +465,10 @@ internal sealed record ClusterSettings
         view.KeepsOrder = HasRedisOrder;
     }
 
+    /// <summary>Some key of database 0 with this prefix may be evicted.</summary>
+    public bool MayEvictUnder(byte[] prefix) => (OtherEvicts && Namespaces.LimitOf(database: 0, prefix) is null)
+        || Namespaces.All.Any(space => space is { Database: 0, Policy.Evicts: true } && space.Prefixes.Overlap(prefix));
+
     public byte[] ToText()
     {
         var text = new StringBuilder();
@@ -473,6 +480,11 @@ internal sealed record ClusterSettings
             }
         }
 
+        foreach (var space in Namespaces.All)
+        {
+            _ = text.Append(space.SettingName).Append(' ').Append(space.Text).Append('\n');
+        }
+
         return Encoding.Latin1.GetBytes(text.ToString());
     }
 
@@ -482,7 +494,8 @@ internal sealed record ClusterSettings
         foreach (var line in Encoding.Latin1.GetString(text).Split('\n', StringSplitOptions.RemoveEmptyEntries))
         {
             var end = line.IndexOf(' ', StringComparison.Ordinal);
-            var changed = Array.Find(StoredRows, row => row.Name == line[..end])?.Change(settings, line[(end + 1)..]).Changed;
+            var found = Array.Find(StoredRows, row => row.Name == line[..end]) ?? NamespaceSet.FindRow(line[..end]);
+            var changed = found?.Change(settings, line[(end + 1)..]).Changed;
             Invariant.Check(changed is not null, "a setting of the cluster that was stored is still known");
             settings = changed;
         }

@@ -226,8 +226,8 @@ internal sealed class ServerStats
         (LargeReplies.Threshold, LargeReplies.LengthMax) = (settings.LargeReplyBytes, settings.LargeRepliesLength);
         Latency.MillisecondsMin = settings.LatencyMilliseconds;
         Reads.IsTracked = Writes.IsTracked = settings.TracksLatency;
-        var countsFrequency = settings.EvictionOrder == EvictionOrder.LeastFrequent;
-        KeyUses = !countsFrequency && settings.EvictionOrder != EvictionOrder.LeastRecent ? null
+        var countsFrequency = settings.OrderOfUses == EvictionOrder.LeastFrequent;
+        KeyUses = settings.OrderOfUses == EvictionOrder.None ? null
             : KeyUses is { } uses && uses.CountsFrequency == countsFrequency ? uses
             : new KeyUses(countsFrequency, hasReads: () => HasReadsToReport?.Invoke());
         _settings = settings;

@@ -33,8 +33,8 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
         && isPaused?.Invoke() != true;
 
     /// <summary>The bytes of the keys that the policy may evict, with their part of the indexes.</summary>
-    public long EvictableBytes(ClusterSettings settings) => !settings.Evicts || state is { IsReadOnly: true } ? 0
-        : (long)(store.Size.KeyWeight * (settings.EvictsAnyKey ? store.Size.KeyBytes : store.Size.ExpiringBytes));
+    public long EvictableBytes(ClusterSettings settings) => !settings.Policy.Evicts || state is { IsReadOnly: true } ? 0
+        : (long)(store.Size.KeyWeight * (settings.Policy.EvictsAnyKey ? store.Size.KeyBytes : store.Size.ExpiringBytes));
 
     /// <summary>Begins to evict if that is due. Returns at once; any thread.</summary>
     public void Wake()
@@ -75,7 +75,7 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     {
         store.Size.Expire(engine.TimeMs, settings.MaxMemoryBytes);
         var excess = store.Size.BytesUnder(settings.MaxMemoryBytes) - settings.MaxMemoryBytes;
-        if (excess <= 0 || settings is not { MaxMemoryBytes: > 0, Evicts: true })
+        if (excess <= 0 || settings is not { MaxMemoryBytes: > 0, Policy.Evicts: true })
         {
             return true;
         }
@@ -131,9 +131,9 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     private EvictionChoice ChoiceOf(ClusterSettings settings)
     {
         var (uses, term) = (stats.KeyUses, engine.Status.Term);
-        if (_chosen is not { } chosen || chosen.Policy != settings.EvictionPolicy || chosen.Uses != uses || chosen.Term != term)
+        if (_chosen is not { } chosen || chosen.Policy != settings.Policy.Name || chosen.Uses != uses || chosen.Term != term)
         {
-            _chosen = chosen = (new EvictionChoice(store, settings, uses, Random.Shared), settings.EvictionPolicy, uses, term);
+            _chosen = chosen = (new EvictionChoice(store, settings, uses, Random.Shared), settings.Policy.Name, uses, term);
         }
 
         return chosen.Choice;

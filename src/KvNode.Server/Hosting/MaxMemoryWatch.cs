@@ -29,7 +29,7 @@ internal sealed class MaxMemoryWatch(ILogger log)
         if (isRefusing && !_hasLoggedRefusal && _refusalLines.TryLog(out _))
         {
             (_hasLoggedRefusal, _hasWarned) = (true, true);
-            Log.MaxMemoryReached(log, limit, settings.EvictionPolicy);
+            Log.MaxMemoryReached(log, limit, settings.Policy.Name);
         }
         else if (!isRefusing && _hasLoggedRefusal)
         {
@@ -44,7 +44,7 @@ internal sealed class MaxMemoryWatch(ILogger log)
         else if (!_hasWarned && bytes > limit * WarningShare)
         {
             _hasWarned = true;
-            Log.MaxMemoryNear(log, bytes, limit, settings.EvictionPolicy);
+            Log.MaxMemoryNear(log, bytes, limit, settings.Policy.Name);
         }
     }
 }

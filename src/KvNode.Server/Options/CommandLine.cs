@@ -54,6 +54,9 @@ internal sealed class CommandLine
     /// <summary>The subcommands, in the order of the help.</summary>
     public IReadOnlyList<ToolCommand> Tools { get; }
 
+    /// <summary>The names of all environment variables. Only they tell which namespaces the variables define.</summary>
+    public IReadOnlyList<string> Variables { get; init; } = [];
+
     public HelpPages Pages => field ??= new HelpPages(Settings, Tools);
 
     /// <summary>The variables that look like settings and are none. Somebody has perhaps mistyped one, and believes that there is a
@@ -62,7 +65,7 @@ internal sealed class CommandLine
     [
         .. names.Where(name => name.StartsWith("KVNODE_", StringComparison.Ordinal)
             && !Settings.Any(setting => setting.Variable == name)
-            && !ClusterLines.Rows.Any(row => ISetting.VariableOf(row.Name) == name)
+            && !ClusterLines.NamesWith([name]).Any(setting => ISetting.VariableOf(setting) == name)
             && !Array.Exists(OtherVariables, other => name.Contains(other, StringComparison.Ordinal))).Order(StringComparer.Ordinal),
     ];
 
@@ -73,7 +76,7 @@ internal sealed class CommandLine
     }
 
     /// <summary>Keeps a line that this object has parsed, for a daemon and for CONFIG REWRITE.</summary>
-    public StartLine Keep(string[] arguments) => new(arguments, _environment, _files);
+    public StartLine Keep(string[] arguments) => new(arguments, _environment, _files) { Variables = Variables };
 
     private void FillRoot()
     {
@@ -110,7 +113,7 @@ internal sealed class CommandLine
             var ofRedis = RedisArguments.Split(arguments, flags, word => _root.Subcommands.Any(command => command.Name == word), _files);
             var own = _spelling.Normalize(ofRedis.Rest);
             var path = ConfigFile.Find(own, _flags.Config.Flag, _environment(_flags.Config.Variable));
-            _sources.File = ConfigFile.Read(path, ofRedis, _environment, _files, flags, out var problem);
+            _sources.File = ConfigFile.Read(path, ofRedis, _environment, Variables, _files, flags, out var problem);
             return Read(own, problem, cli);
         }
         catch (TextFileException wrong)

@@ -39,14 +39,14 @@ internal static class Application
 
     private static async Task<int> RunAsync(string[] arguments, RestartSettings kept)
     {
-        var line = new CommandLine(Environment.GetEnvironmentVariable, kept.Files);
+        var line = new CommandLine(Environment.GetEnvironmentVariable, kept.Files) { Variables = [.. Environment.GetEnvironmentVariables().Keys.Cast<string>()] };
         var words = RedisStandIn.ArgumentsOf(arguments);
         switch (RedisStandIn.VersionFor(arguments) is { } version ? new Invocation.Say(version + "\n") : Parse(line, words))
         {
             case Invocation.RunNode { Options.AsRedis: { } redis } when Daemon.IsWanted(redis):
                 return await Daemon.StartAsync(line.Keep(words));
             case Invocation.RunNode run:
-                var unknown = line.UnknownVariables(Environment.GetEnvironmentVariables().Keys.Cast<string>());
+                var unknown = line.UnknownVariables(line.Variables);
                 return await KvNodeHost.RunAsync(run.Options with { Line = line.Keep(words) }, kept, unknown);
             case Invocation.ParseSnapshot parse:
                 using (var input = Console.OpenStandardInput())

@@ -117,7 +117,7 @@ internal static class MirrorCommands
         }
 
         var problem = other?.Name == cx.Node.Site ? $"{address} is this cluster itself" : null;
-        problem ??= other?.Facts is { } facts ? SiteFacts.ProblemOfEviction(cx.Node, direction, facts.Evicts) : null;
+        problem ??= other?.Facts is { } facts ? SiteFacts.ProblemOfEviction(cx.Node, cx.Args[4], direction, facts.Evicts) : null;
         problem ??= mustKeepKeys ? ProblemOfKeys(cx.Node, cx.Args[4], url, other) : null;
         if (problem is not null)
         {

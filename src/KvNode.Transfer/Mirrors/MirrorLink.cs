@@ -94,7 +94,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
             _evictionQuestionAtMs = Environment.TickCount64 + EvictionQuestionMilliseconds;
         }
 
-        if (_otherEvicts is { } evicts && SiteFacts.ProblemOfEviction(Host, Present.Direction, evicts) is { } problem)
+        if (_otherEvicts is { } evicts && SiteFacts.ProblemOfEviction(Host, Present.Prefix, Present.Direction, evicts) is { } problem)
         {
             throw new MirrorRefusedException(problem);
         }

@@ -58,12 +58,14 @@ internal sealed class MirrorsFeature : IFeature, ITies
 
     public (string Name, string Reason)? ObjectToSettings(KeyspaceView view, ClusterSettings before, ClusterSettings after)
     {
-        if (SiteFacts.EvictsBy(before) || !SiteFacts.EvictsBy(after) || Mirror.All(view).Find(static mirror => mirror.Direction != MirrorDirection.In) is not { } mirror)
+        var mirrors = after.OtherEvicts || after.HasNamespaces ? Mirror.All(view) : [];
+        if (mirrors.Find(one => one.Direction != MirrorDirection.In && !before.MayEvictUnder(one.Prefix) && after.MayEvictUnder(one.Prefix)) is not { } mirror)
         {
             return null;
         }
 
-        return (before.Evicts ? "maxmemory" : "maxmemory-policy",
+        var changed = after.Namespaces.All.Concat(before.Namespaces.All).FirstOrDefault(space => before.Namespaces.Find(space.Name)?.Text != after.Namespaces.Find(space.Name)?.Text);
+        return (changed?.SettingName ?? (before.Policy.Evicts ? "maxmemory" : "maxmemory-policy"),
             $"eviction would also delete the keys at the other site of {MirrorCalls.TieName(mirror.Prefix)}. "
             + "If both sites are caches, run RAFT MIRROR REMOVE and set the policy at both, and then add the mirror again");
     }

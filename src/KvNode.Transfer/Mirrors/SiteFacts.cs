@@ -8,12 +8,10 @@ namespace KvNode.Transfer.Mirrors;
 /// and each eviction reaches the other site as a deletion.</summary>
 /// <remarks>ON THE WIRE: a word of two digits after the header, in the answer to a message that has only a prefix. Release 1.5.0 sends none.</remarks>
 /// <param name="HasKeys">Under the prefix.</param>
-/// <param name="Evicts">It has a <c>maxmemory</c>, and a policy other than <c>noeviction</c>.</param>
+/// <param name="Evicts">Keys under the prefix have a limit, and a policy other than <c>noeviction</c>.</param>
 internal sealed record SiteFacts(bool HasKeys, bool Evicts)
 {
     public byte[] Word => [HasKeys ? (byte)'1' : (byte)'0', Evicts ? (byte)'1' : (byte)'0'];
-
-    public static bool EvictsBy(ClusterSettings settings) => settings is { Evicts: true, MaxMemoryBytes: > 0 };
 
     /// <returns>Null: this node may lack some writes, so it cannot tell.</returns>
     public static async Task<SiteFacts?> OfOwnAsync(IFeatureHost host, byte[] prefix)
@@ -22,7 +20,7 @@ internal sealed record SiteFacts(bool HasKeys, bool Evicts)
 
         // The barrier may end on a thread of Raft.
         await Task.Yield();
-        return isCurrent ? new SiteFacts(HasKeysUnder(host, prefix), EvictsBy(ClusterSettings.Of(host.Store))) : null;
+        return isCurrent ? new SiteFacts(HasKeysUnder(host, prefix), ClusterSettings.Of(host.Store).MayEvictUnder(prefix)) : null;
     }
 
     /// <returns>Null: the answer does not tell them.</returns>
@@ -31,10 +29,10 @@ internal sealed record SiteFacts(bool HasKeys, bool Evicts)
     /// <summary>Says why eviction at one site would empty the other one; null: it would not. The receiver of a one-way mirror may evict,
     /// because its changes stay there.</summary>
     /// <param name="direction">As the calling site sees it.</param>
-    public static string? ProblemOfEviction(IFeatureHost caller, MirrorDirection direction, bool otherEvicts)
+    public static string? ProblemOfEviction(IFeatureHost caller, byte[] prefix, MirrorDirection direction, bool otherEvicts)
     {
         const string Remedy = "Set maxmemory-policy noeviction at both sites, or let both evict";
-        return (EvictsBy(ClusterSettings.Of(caller.Store)), otherEvicts) switch
+        return (ClusterSettings.Of(caller.Store).MayEvictUnder(prefix), otherEvicts) switch
         {
             (true, false) => $"this site evicts keys and the other one does not, so eviction here would delete the keys there. {Remedy}",
             (false, true) when direction == MirrorDirection.Both => $"the other site evicts keys and this one does not, so eviction there would delete the keys here. {Remedy}",

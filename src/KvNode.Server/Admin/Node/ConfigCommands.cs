@@ -157,7 +157,7 @@ internal static class ConfigCommands
 
     private static KeyValuePair<string, string>[] AllSettings(ClusterSettings ofCluster, IReadOnlyList<KeyValuePair<string, string>> ofNode)
     {
-        var rows = ClusterSettings.Rows.Concat(IdleSettings.Rows).Where(static row => !row.IsHidden)
+        var rows = ofCluster.PresentRows.Concat(IdleSettings.Rows).Where(static row => !row.IsHidden)
             .Select(row => KeyValuePair.Create(row.Name, row.TextOf(ofCluster))).ToArray();
 
         // Some can also be set by a flag, which counts until CONFIG SET says something else. For save, an empty value says so too.
@@ -221,7 +221,8 @@ internal static class ConfigCommands
     {
         var view = cx.Db;
         var before = ClusterSettings.In(view);
-        return cx.State.Features.Select(feature => feature.ObjectToSettings(view, before, changed)).FirstOrDefault(static objection => objection is not null);
+        return NamespaceSet.FindProblem(before, changed)
+            ?? cx.State.Features.Select(feature => feature.ObjectToSettings(view, before, changed)).FirstOrDefault(static objection => objection is not null);
     }
 
     /// <summary>Only the gate asks this, so a node can still give an immutable setting to the log.</summary>
@@ -312,7 +313,7 @@ internal static class ConfigCommands
                 return null;
             }
 
-            if (rows.Contains(row))
+            if (rows.Exists(earlier => earlier.Name == row.Name))
             {
                 RespError.SettingRefused(reply, row.Name, "duplicate parameter");
                 return null;

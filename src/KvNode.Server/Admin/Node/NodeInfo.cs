@@ -141,7 +141,7 @@ internal static class NodeInfo
         to.AddBytes("memory_write_max", new WorkBudget(settings.WorkBudgetMs, node.WriteMemory).BytesMax);
         to.AddBytes("memory_spilled", store.SpilledBytes);
         to.AddBytes("maxmemory", settings.MaxMemoryBytes);
-        to.Add("maxmemory_policy", settings.EvictionPolicy);
+        to.Add("maxmemory_policy", settings.Policy.Name);
         to.Add("mem_fragmentation_ratio", (double)process.Resident / Math.Max(1, data));
         to.Add("mem_fragmentation_bytes", process.Resident - data);
         to.Add("mem_allocator", "dotnet");

@@ -17,7 +17,7 @@ internal static class ScriptInfo
         {
             var settings = ClusterSettings.In(view);
             to.AddBytes("maxmemory", settings.MaxMemoryBytes);
-            to.Add("maxmemory_policy", settings.EvictionPolicy);
+            to.Add("maxmemory_policy", settings.Policy.Name);
         }),
         ("Persistence", static (to, _, _) => to.AddConstants("loading:0 aof_enabled:1")),
 

@@ -221,7 +221,7 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
             Users => users.Select(static user => new StateItem(user.Name, Of(user.Rights.Canonical))),
             Rules => users.Select(static user => new StateItem(user.Name, UserDirectory.RecordOf(user.Rights))),
             Functions => [new StateItem(Functions, DigestOfFunctions(view))],
-            _ => ClusterSettings.Rows.Select(row => new StateItem(row.Name, Of(row.TextOf(ClusterSettings.In(view))))),
+            _ => ClusterSettings.In(view).PresentRows.Select(row => new StateItem(row.Name, Of(row.TextOf(ClusterSettings.In(view))))),
         };
         StateItem.Write(cx.Reply, items);
     });

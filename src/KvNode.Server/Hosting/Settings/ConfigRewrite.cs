@@ -42,7 +42,9 @@ internal sealed class ConfigRewrite
     }
 
     /// <summary>The settings of the cluster that a rewrite brings up to date. A line that still waits for its cluster level stays.</summary>
-    public static IEnumerable<ClusterSetting> RowsAt(int level) => ClusterLines.Rows.Where(row => !row.IsAlias && !row.IsImmutable && row.Level <= level);
+    /// <param name="names">Of the file's lines. A namespace has a row only if it is among them.</param>
+    public static IEnumerable<ClusterSetting> RowsAt(int level, IEnumerable<string> names) =>
+        ClusterSettings.RowsWith(names).Where(row => ClusterLines.Reads(row.Name) && !row.IsAlias && !row.IsImmutable && row.Level <= level);
 
     /// <param name="changed">The settings that CONFIG SET has named.</param>
     public void PutOfNode(NodeOptions options, IEnumerable<LiveSetting> changed)
@@ -70,7 +72,7 @@ internal sealed class ConfigRewrite
         Find(static line => ClusterLines.Reads(line.Name)).ForEach(inFile.Add);
         var modules = Find(static line => line.Name == "loadmodule");
         modules.ForEach(line => inFile.AddWordsOfModule(line));
-        var changed = RowsAt(level).Where(row => row.TextOf(settings) != row.TextOf(inFile.Settings)).ToList();
+        var changed = RowsAt(level, _lines.All.Select(static line => line.Name)).Where(row => row.TextOf(settings) != row.TextOf(inFile.Settings)).ToList();
         modules.ForEach(line => PutWordsOfModule(line, changed, settings));
         foreach (var row in changed)
         {

@@ -32,6 +32,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
     private readonly SettingNotes _notes;
+    private readonly NamespaceLines _namespaces;
     private readonly Store _store;
     private readonly ClusterState _state;
     private readonly ILogger _log;
@@ -49,6 +50,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     public SettingsWatch(NodeOptions options, Store store, ClusterState state, ILogger log)
     {
         (_wanted, _store, _state, _log, _options) = (options.Wanted, store, state, log, options);
+        _namespaces = new NamespaceLines(log);
         var isNew = ClusterRecovery.IsNew(options.DataDirectory);
         _notes = new SettingNotes(options.DataDirectory, isNew);
         if (isNew)
@@ -110,7 +112,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     {
         lock (_noting)
         {
-            var written = ConfigRewrite.RowsAt(level).Select(static row => row.Name).Where(name => next.OfFiles?.Contains(name) == true).ToList();
+            var written = ConfigRewrite.RowsAt(level, next.Values.Keys).Select(static row => row.Name).Where(name => next.OfFiles?.Contains(name) == true).ToList();
             var values = _wanted.Values.ToDictionary(StringComparer.Ordinal);
             written.ForEach(name => values[name] = next.Values[name]);
             var ofFiles = (_wanted.OfFiles ?? Enumerable.Empty<string>()).Where(static name => name != Source).Concat(written).ToHashSet(StringComparer.Ordinal);
@@ -222,9 +224,11 @@ internal sealed class SettingsWatch : IAsyncDisposable
     private async Task<(List<string> Waiting, string? Failure)> TakeAsync(Proposer proposer, int level, ClusterSettings first)
     {
         var settings = ClusterSettings.Of(_store);
-        var changes = ClusterSettings.Rows.Select(row => (Row: row, Text: NextOf(row, row.TextOf(settings))))
+        var changes = ClusterSettings.RowsWith(_wanted.Values.Keys.Concat(_notes.Names)).Select(row => (Row: row, Text: NextOf(row, row.TextOf(settings))))
             .Where(change => change.Text != change.Row.TextOf(settings))
             .Where(change => change.Row.Name == ClusterSettings.DatabasesName || change.Row.TextOf(settings) == change.Row.TextOf(first)).ToList();
+        var refused = _namespaces.FindRefused(settings, changes.FindAll(change => change.Row.Level <= level));
+        _ = changes.RemoveAll(change => refused.Contains(change.Row.Name));
         var due = changes.FindAll(change => change.Row.Level <= level);
         var failure = due.Count == 0 ? null
             : await RunAsync(proposer, ["CONFIG", "SET", .. due.SelectMany(static change => (string[])[change.Row.Name, change.Text])]);
@@ -235,7 +239,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
         }
 
         var waiting = (failure is null ? changes.Except(due) : changes).Select(static change => change.Row.Name).ToList();
-        Note(name => name != Source && !waiting.Contains(name));
+        Note(name => name != Source && !waiting.Contains(name) && !refused.Contains(name));
         return (waiting, failure);
     }
 
@@ -336,7 +340,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     private void Compare()
     {
         var settings = ClusterSettings.Of(_store);
-        var names = ClusterSettings.Rows.Where(row => _wanted.Values.TryGetValue(row.Name, out var text) && text != row.TextOf(settings))
+        var names = ClusterSettings.RowsWith(_wanted.Values.Keys).Where(row => _wanted.Values.TryGetValue(row.Name, out var text) && text != row.TextOf(settings))
             .Select(static row => row.Name).ToList();
         if (_wanted.Source is { } source && source.Address != _state.Primary)
         {

@@ -29,6 +29,15 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
     /// <summary>The defaults, with the lines so far.</summary>
     public ClusterSettings Settings { get; private set; } = ClusterSettings.Default;
 
+    /// <summary>The names of the settings that these variables may stand for.</summary>
+    public static IEnumerable<string> NamesWith(IEnumerable<string> variables)
+    {
+        var start = ISetting.VariableOf(Namespace.SettingPrefix);
+        var ofNamespaces = variables.Where(variable => variable.StartsWith(start, StringComparison.Ordinal))
+            .Select(variable => Namespace.SettingPrefix + variable[start.Length..].Replace('_', '-').ToLowerInvariant());
+        return Rows.Select(static row => row.Name).Concat(ofNamespaces.Order(StringComparer.Ordinal));
+    }
+
     public static bool Reads(string name) => name is "replicaof" or "slaveof" || RowOf(name) is not null;
 
     public void Add(ConfigLine line)
@@ -100,6 +109,13 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
 
     public WantedSettings Finish()
     {
+        // The cluster may have more databases than these lines say.
+        var together = RowOf(ClusterSettings.DatabasesName)!.Change(Settings, $"{StoreLimits.DatabasesMax}").Changed!;
+        if (NamespaceSet.FindProblem(ClusterSettings.Default, together) is var (name, reason))
+        {
+            throw lines.Last(name)!.Error($"{name}: {reason}");
+        }
+
         if (Settings.OutputLimits.Replica != ClassLimits.Default.Replica)
         {
             warnings.Add($"The class replica of {ClassLimits.Name} has no effect: repl-backlog-size limits how far a replica may be behind");
@@ -119,7 +135,7 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
             "commandlog-slow-execution-max-len" => "slowlog-max-len",
             _ => name,
         };
-        return Rows.FirstOrDefault(row => row.Name == own);
+        return Rows.FirstOrDefault(row => row.Name == own) ?? NamespaceSet.FindRow(own);
     }
 
     /// <returns>Null: there is no such line, or it says <c>no one</c>.</returns>

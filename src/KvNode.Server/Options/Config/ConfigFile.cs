@@ -74,15 +74,17 @@ internal sealed class ConfigFile
     }
 
     /// <param name="path">Of <c>--config</c>; null for none. It is read first.</param>
+    /// <param name="variables">See <see cref="CommandLine.Variables"/>.</param>
     /// <param name="flags">By their names without dashes.</param>
     /// <returns>Null if there are no such settings, or after the problem has been found.</returns>
     public static ConfigFile? Read(
-        string? path, RedisArguments arguments, Func<string, string?> environment, SettingFiles files, IReadOnlyDictionary<string, ISetting> flags, out string? problem)
+        string? path, RedisArguments arguments, Func<string, string?> environment, IEnumerable<string> variables, SettingFiles files,
+        IReadOnlyDictionary<string, ISetting> flags, out string? problem)
     {
         problem = null;
         var hasDefaults = arguments.NamesRedis && path is not null && path == environment(flags["config"].Variable);
         string[] paths = path is null ? arguments.Files : [path, .. arguments.Files];
-        var later = ClusterLines.Rows.Select(static row => (row.Name, Variable: ISetting.VariableOf(row.Name)))
+        var later = ClusterLines.NamesWith(variables).Select(static name => (Name: name, Variable: ISetting.VariableOf(name)))
             .Where(one => environment(one.Variable) is { Length: > 0 })
             .Select(one => ConfigLine.OfVariable(one.Name, one.Variable, environment(one.Variable)!))
             .Concat(arguments.Lines).ToList();
