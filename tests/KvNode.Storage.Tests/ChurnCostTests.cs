@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -190,6 +191,48 @@ public sealed class ChurnCostTests : IDisposable
                 Remove(view, number, 1);
                 Assert.InRange(Steps(view, ofKeys: false, liveMax: 1), 1, StepsMax);
                 Assert.InRange(Steps(view, ofKeys: true, liveMax: 1), 1, StepsMax);
+            }
+        });
+    }
+
+    /// <summary>Now and then an item comes beyond the queue's end, or back among the deleted ones.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void TheWriterPopsWithoutAWalkToTheStretch(bool descending)
+    {
+        const int Pops = 2000;
+        const int Margin = 50;
+        Write(static view => Put(view, Margin, 2 * Pops));
+        _store.Checkpoint();
+        var model = new SortedSet<int>(Enumerable.Range(Margin, 2 * Pops));
+        var random = new Random(Seeds.Next(nameof(TheWriterPopsWithoutAWalkToTheStretch)));
+        Write(view =>
+        {
+            void Pop()
+            {
+                var number = descending ? model.Max : model.Min;
+                Assert.Equal(Name(number), FirstName(view, rank: 0, descending));
+                Remove(view, number, 1);
+                _ = model.Remove(number);
+            }
+
+            var stepsBefore = view.Layers.Steps;
+            for (var i = 0; i < Pops / 2; i++)
+            {
+                Pop();
+            }
+
+            Assert.InRange(view.Layers.Steps - stepsBefore, 0, Pops / 2 * DeadRun.StepsAfterEdgeMin);
+            for (var i = 0; i < Pops; i++)
+            {
+                Pop();
+                var offset = random.Next(2 * Margin);
+                var number = descending ? (2 * (Pops + Margin)) - offset : offset;
+                if (random.Next(10) == 0 && model.Add(number))
+                {
+                    Put(view, number, 1);
+                }
             }
         });
     }

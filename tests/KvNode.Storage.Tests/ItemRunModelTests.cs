@@ -159,7 +159,7 @@ public sealed class ItemRunModelTests : IDisposable
             var before = view.Layers.Top.ItemRanges.Length;
             var members = _model.OrderBy(static pair => (pair.Value, pair.Key)).Select(static pair => pair.Key)
                 .Skip(random.Next(2) * random.Next(_model.Count + 1)).Take(random.Next(250)).ToList();
-            view.Removal.SinglesMin = random.Next(2);
+            view.Removal.SinglesMin = random.Next(5) == 0 ? 100 : random.Next(2);
             using (items.BeginRun(ByScore, new ItemTwins(Collection.Member, ValueBytes: 1)))
             {
                 foreach (var name in random.Next(2) == 0 ? members : Enumerable.Reverse(members))

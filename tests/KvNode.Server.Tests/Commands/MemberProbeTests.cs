@@ -2,7 +2,7 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-/// <summary>A read walks beside the members that it asks for, and a write looks each one up. Both must find the same.</summary>
+/// <summary>A read walks beside the members that it asks for, and a write does so within bounds. Both must find the same.</summary>
 public sealed class MemberProbeTests
 {
     /// <summary>The sizes give inline items, records with an order, and records without one.</summary>

@@ -28,6 +28,9 @@ internal abstract unsafe class BufferCursor
 
     public ulong Sequence => _version->Sequence;
 
+    /// <summary>No lower layer has this item. Only when nothing is written any more.</summary>
+    public bool IsFreshItem => _key->Place == ItemPlace.Fresh;
+
     /// <summary>The value as stored; not for a tombstone.</summary>
     public ReadOnlySpan<byte> Value => BufferVersion.Value(_version);
 

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Runtime.InteropServices;
 
 namespace KvNode.Storage;
 
@@ -22,8 +21,11 @@ internal sealed unsafe class BufferItems
     private readonly Queue<(nint List, ulong DueAt)> _listsToSweep = [];
 
     // The new items since BeginFill, which are neither in the hash table nor in a list yet.
-    private List<nint>? _filled;
+    private readonly FilledItems _filled = new();
     private bool _isFilling;
+
+    // The list that the writer has used last, or null.
+    private BufferKey* _lastList;
 
     public BufferItems(Arena arena, BufferIndex index, RecordWriter writer, BufferPins pins)
     {
@@ -46,7 +48,7 @@ internal sealed unsafe class BufferItems
     /// <param name="room">See <see cref="BufferVersion.Room"/>.</param>
     public void Put(ulong sequence, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew, int room = 0)
     {
-        var place = Locate(name);
+        var place = Locate(name, _isFilling ? 0 : KeyHash.Of(Tables.Items, name));
         var key = place.Key;
         _writer.Put(key, sequence, value, room: room);
         Link(place);
@@ -67,15 +69,17 @@ internal sealed unsafe class BufferItems
             Added.Add(key);
         }
 
-        if (_filled?.Count >= FilledMax)
+        if (_filled.Count >= FilledMax)
         {
             IndexFilled();
         }
     }
 
-    public void Delete(ulong sequence, ReadOnlySpan<byte> name)
+    public void Delete(ulong sequence, ReadOnlySpan<byte> name) => Delete(sequence, name, KeyHash.Of(Tables.Items, name));
+
+    public void Delete(ulong sequence, ReadOnlySpan<byte> name, ulong hash)
     {
-        var place = Locate(name);
+        var place = Locate(name, hash);
         _writer.Delete(place.Key, sequence);
         Link(place);
         if (place.Key->Place == ItemPlace.Fresh && ListOf(name) is var list && ItemList.NoteDeleted(list))
@@ -115,12 +119,12 @@ internal sealed unsafe class BufferItems
     }
 
     /// <summary>Finds an item's key, or makes one that no reader finds before <see cref="Link"/>.</summary>
-    private Location Locate(ReadOnlySpan<byte> name)
+    private Location Locate(ReadOnlySpan<byte> name, ulong hash)
     {
         var place = default(Location);
         if (!_isFilling)
         {
-            place.Hash = KeyHash.Of(Tables.Items, name);
+            place.Hash = hash;
             place.Key = _index.Find(Tables.Items, name, place.Hash, out place.Slot);
         }
 
@@ -133,7 +137,7 @@ internal sealed unsafe class BufferItems
     {
         if (_isFilling)
         {
-            (_filled ??= []).Add((nint)place.Key);
+            _filled.Add(place.Key);
         }
         else if (place.IsNew)
         {
@@ -146,27 +150,27 @@ internal sealed unsafe class BufferItems
 
     private void IndexFilled()
     {
-        var keys = CollectionsMarshal.AsSpan(_filled);
-        _filled = null;
-        if (keys.IsEmpty)
+        if (_filled.Count == 0)
         {
             return;
         }
 
+        var keys = _filled.Sort();
         _index.InsertAll(keys);
-        if (!KeySorter.IsSorted(keys))
-        {
-            KeySorter.Sort(keys);
-        }
-
         var list = ListOf(BufferKey.Bytes((BufferKey*)keys[0]));
         Invariant.Check(list == ListOf(BufferKey.Bytes((BufferKey*)keys[^1])), "one collection is filled at a time");
         ItemList.Insert(list, keys, _nodes);
+        _filled.Clear();
     }
 
     // The list is found by the collection's id alone, which no item has as its key.
     private BufferKey* ListOf(ReadOnlySpan<byte> name)
     {
+        if (_lastList != null && Layout.ReadId(BufferKey.Bytes(_lastList)) == Layout.ReadId(name))
+        {
+            return _lastList;
+        }
+
         var id = name[..sizeof(ulong)];
         var hash = KeyHash.Of(Tables.Items, id);
         var list = _index.Find(Tables.Items, id, hash, out var slot);
@@ -176,6 +180,7 @@ internal sealed unsafe class BufferItems
             _index.Insert(slot, hash, list);
         }
 
+        _lastList = list;
         return list;
     }
 

@@ -48,6 +48,8 @@ internal unsafe struct BufferKey
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool IsBefore(BufferKey* item, ReadOnlySpan<byte> name) => NameOrder.Compare(Bytes(item), name) < 0;
 
+    public static byte KindOf(BufferKey* item) => Bytes(item)[sizeof(ulong)];
+
     /// <summary>The next item of the list, or null.</summary>
     public static BufferKey* Next(BufferKey* item) => (BufferKey*)Volatile.Read(ref ((nint*)item)[-1]);
 

@@ -30,7 +30,8 @@ internal sealed unsafe class DeadStretches(KeyLog log)
     private long _steps;
 
     /// <summary>Finds the stretch that a deleted record is in.</summary>
-    public bool TryFind(int table, ReadOnlySpan<byte> name, in WalkMoment moment, out Stretch found)
+    /// <param name="mayEndThere">A stretch that ends just before the name will do too.</param>
+    public bool TryFind(int table, ReadOnlySpan<byte> name, in WalkMoment moment, out Stretch found, bool mayEndThere = false)
     {
         found = default;
         if (!_hasAny)
@@ -40,7 +41,7 @@ internal sealed unsafe class DeadStretches(KeyLog log)
 
         lock (_gate)
         {
-            if (!TryCheckLog(moment) || IndexOf(table, name) is not (>= 0 and var index))
+            if (!TryCheckLog(moment) || IndexOf(table, name, mayEndThere) is not (>= 0 and var index))
             {
                 return false;
             }
@@ -50,12 +51,9 @@ internal sealed unsafe class DeadStretches(KeyLog log)
         }
     }
 
-    /// <summary>Notes that a view has no live record from one name to another, both included.</summary>
+    /// <summary>Notes that a view has no live record between the bounds of a <see cref="Stretch"/>.</summary>
     /// <param name="moment">The view's, with the time at which the last of the records expired.</param>
     /// <param name="steps">The walk has taken so many.</param>
-    public void Learn(in DeadName first, in DeadName last, in WalkMoment moment, long steps) => Learn(first.AtOrAbove(), last.End(), moment, steps);
-
-    /// <summary>The same for the bounds of a <see cref="Stretch"/>.</summary>
     public void Learn(byte[] start, byte[] end, in WalkMoment moment, long steps)
     {
         var learned = new Stretch(start, end, moment.Sequence, moment.ClockMs);
@@ -146,9 +144,14 @@ internal sealed unsafe class DeadStretches(KeyLog log)
         Insert(from, learned);
     }
 
-    private int IndexOf(int table, ReadOnlySpan<byte> name)
+    private int IndexOf(int table, ReadOnlySpan<byte> name, bool mayEndThere = false)
     {
         var index = CountEndingUpTo(table, name);
+        if (mayEndThere && index > 0 && Compare(_stretches[index - 1].End, table, name) == 0)
+        {
+            return index - 1;
+        }
+
         return index < _stretches.Count && Compare(_stretches[index].Start, table, name) <= 0 ? index : -1;
     }
 

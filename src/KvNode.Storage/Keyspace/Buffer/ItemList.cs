@@ -19,7 +19,14 @@ internal static unsafe class ItemList
         state->Keys += keys.Length;
         if (state->Root != 0)
         {
-            ItemTree.Insert(ref state->Root, keys, nodes);
+            var kind = BufferKey.KindOf((BufferKey*)keys[0]);
+            if (kind != state->LastKind)
+            {
+                (state->LastLeaf, state->OtherLeaf) = (state->OtherLeaf, state->LastLeaf);
+                state->LastKind = kind;
+            }
+
+            ItemTree.Insert(ref state->Root, keys, nodes, ref state->LastLeaf);
             return;
         }
 
@@ -118,6 +125,8 @@ internal static unsafe class ItemList
     private static void BuildTree(BufferKey* list, ItemNodes nodes)
     {
         var state = StateOf(list);
+        state->LastLeaf = 0;
+        state->OtherLeaf = 0;
         Volatile.Write(ref state->Root, state->Keys > KeysWithoutTreeMax ? (nint)ItemTree.Build(list, nodes) : 0);
     }
 
@@ -139,6 +148,12 @@ internal static unsafe class ItemList
         /// <summary>0: the list has no tree.</summary>
         public nint Root;
 
+        /// <summary>The leaf of the last insertion, or 0.</summary>
+        public nint LastLeaf;
+
+        /// <summary>The same for the kind of items before <see cref="LastKind"/>. A sorted set and a consumer group change two kinds in turn.</summary>
+        public nint OtherLeaf;
+
         public int Keys;
 
         /// <summary>Deletions of fresh items that no sweep has taken out.</summary>
@@ -146,5 +161,7 @@ internal static unsafe class ItemList
 
         /// <summary>The list waits for a sweep.</summary>
         public bool IsDue;
+
+        public byte LastKind;
     }
 }

@@ -18,9 +18,15 @@ internal static unsafe class ItemTree
     public static ItemNode* Build(BufferKey* list, ItemNodes nodes) => BuildAbove(BuildLevel((nint)list, 0, nodes), nodes);
 
     /// <summary>Adds keys that ascend to the tree and to its list.</summary>
-    public static void Insert(ref nint root, ReadOnlySpan<nint> keys, ItemNodes nodes)
+    /// <param name="lastLeaf">A leaf of this tree, or 0. If keys have lately come side by side there, it is tried before the way from the root.</param>
+    public static void Insert(ref nint root, ReadOnlySpan<nint> keys, ItemNodes nodes, ref nint lastLeaf)
     {
-        ItemNode* leaf = null;
+        var leaf = (ItemNode*)lastLeaf;
+        if (leaf != null && (leaf->Run == 0 || !BufferKey.IsBefore(leaf->First, BufferKey.Bytes((BufferKey*)keys[0]))))
+        {
+            leaf = null;
+        }
+
         foreach (var address in keys)
         {
             var key = (BufferKey*)address;
@@ -30,6 +36,8 @@ internal static unsafe class ItemTree
                 Volatile.Write(ref root, (nint)BuildAbove((ItemNode*)root, nodes));
             }
         }
+
+        lastLeaf = (nint)leaf;
     }
 
     /// <summary>The last key before a name. It may be any key of the list if the writer interferes, or if the name is of another collection.</summary>

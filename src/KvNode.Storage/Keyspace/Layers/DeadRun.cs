@@ -9,6 +9,9 @@ internal struct DeadRun(DeadStretches? stretches, int table, WalkMoment moment, 
     /// <summary>A walk that has passed so many records one by one notes them.</summary>
     public const int StepsMin = 32;
 
+    /// <summary>The same after a jump from the walk's edge. Each pop of a queue passes the records that the stretch lacks yet.</summary>
+    public const int StepsAfterEdgeMin = 8;
+
     // Few records are passed without the price of a search.
     private const int StepsPerSearch = 4;
 
@@ -17,6 +20,9 @@ internal struct DeadRun(DeadStretches? stretches, int table, WalkMoment moment, 
     private long _steps;
     private int _jumps;
     private long _expiredAtMs;
+
+    // The bound at which the walk began, if it has met no live record since; else null.
+    private byte[]? _edge;
 
     /// <summary>The walk stands on a dead record.</summary>
     public readonly bool IsOpen => _steps > 0;
@@ -57,6 +63,27 @@ internal struct DeadRun(DeadStretches? stretches, int table, WalkMoment moment, 
         return true;
     }
 
+    /// <summary>Finds the far end of a stretch at the bound where a walk over items begins, which spares the walk one seek in each layer.</summary>
+    /// <param name="edge">The first name of the range; when descending, the name after its last one.</param>
+    public readonly bool TryJumpFrom(ReadOnlySpan<byte> edge, out ReadOnlySpan<byte> target)
+    {
+        target = default;
+        if (stretches is null || !stretches.TryFind(table, edge, moment, out var stretch, mayEndThere: isDescending))
+        {
+            return false;
+        }
+
+        target = (isDescending ? stretch.Start : stretch.End).AsSpan(DeadName.TableBytes);
+        return true;
+    }
+
+    /// <summary>The open run has the walk's first record, so its stretch may reach back to the edge of <see cref="TryJumpFrom"/>.</summary>
+    public void BeginAt(byte[] edge, bool hasJumped)
+    {
+        _edge = edge;
+        _jumps = hasJumped ? 1 : 0;
+    }
+
     /// <summary>A known stretch covers the range. The run that is open, or begins next, may leave out its records.</summary>
     public bool TryCover(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
     {
@@ -76,11 +103,16 @@ internal struct DeadRun(DeadStretches? stretches, int table, WalkMoment moment, 
     /// <summary>The walk has come to a live record, or ends.</summary>
     public void Close()
     {
-        if (_steps >= StepsMin || _jumps > 1)
+        var stepsMin = _edge is not null && _jumps > 0 ? StepsAfterEdgeMin : StepsMin;
+        if (stretches is not null && (_steps >= stepsMin || _jumps > 1))
         {
-            stretches?.Learn(isDescending ? _last : _first, isDescending ? _first : _last, moment with { ClockMs = _expiredAtMs }, _steps);
+            var edge = _edge is null ? null : DeadName.BoundOf(table, _edge);
+            var start = isDescending ? _last.AtOrAbove() : edge ?? _first.AtOrAbove();
+            var end = isDescending ? edge ?? _first.End() : _last.End();
+            stretches.Learn(start, end, moment with { ClockMs = _expiredAtMs }, _steps);
         }
 
+        _edge = null;
         _first.Clear();
         _last.Clear();
         (_steps, _jumps, _expiredAtMs) = (0, 0, 0);

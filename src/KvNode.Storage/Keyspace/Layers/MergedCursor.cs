@@ -23,6 +23,9 @@ internal sealed class MergedCursor(
     // A deleted name of more than twice this length is passed by a prefix of this length.
     private const int DeadPrefixBytes = 1024;
 
+    // The bound of a whole kind of items, or of a score. Walks from there pop queues and trim windows, so they begin with deleted items.
+    private const int EdgeBytesMax = Layout.ItemPrefixBytes + sizeof(double);
+
     // Most walks end early, so a run verifies only so many records more than the walk has taken from runs before.
     private const int FirstRunRecords = 5;
     private const int RunRecordsMax = 64;
@@ -202,6 +205,11 @@ internal sealed class MergedCursor(
         }
         else if (!_begun)
         {
+            if (MayJumpFromEdge())
+            {
+                return BeginAtEdge();
+            }
+
             SeekAll();
             _begun = true;
         }
@@ -215,6 +223,36 @@ internal sealed class MergedCursor(
         if (_dead.IsOpen || Ranges is not null || !IsSurelyLive())
         {
             Classify(isFound);
+        }
+
+        return isFound;
+    }
+
+    /// <summary>Only the writer looks for a stretch before it has met a deleted item, because the search takes a lock.</summary>
+    private bool MayJumpFromEdge()
+    {
+        if (layers.IsPublished || (_top ?? _flushing) is not ItemListCursor)
+        {
+            return false;
+        }
+
+        return _descending ? _hasEnd && _end.Length <= EdgeBytesMax : !_startExclusive && _start.Length <= EdgeBytesMax;
+    }
+
+    private bool BeginAtEdge()
+    {
+        var edge = _descending ? _end : _start;
+        var hasJumped = _dead.TryJumpFrom(edge, out var target);
+        PrepareLayers();
+        _topLive = _top is not null;
+        _flushingLive = _flushing is not null;
+        _diskLive = _disk is not null;
+        JumpTo(hasJumped ? target : edge);
+        _begun = true;
+        var isFound = Merge();
+        if (_dead.IsOpen)
+        {
+            _dead.BeginAt(edge, hasJumped);
         }
 
         return isFound;
@@ -399,12 +437,17 @@ internal sealed class MergedCursor(
         _ => throw new InvalidOperationException("the cursor stands on no key"),
     };
 
-    private void SeekAll()
+    private void PrepareLayers()
     {
         // Nobody pays for a key that the walk does not reach, however long it is.
         _disk?.IsLazy = true;
         _top?.ShowsUndone = _dead.Jumps;
         _flushing?.ShowsUndone = _dead.Jumps;
+    }
+
+    private void SeekAll()
+    {
+        PrepareLayers();
         if (_descending)
         {
             _topLive = _top is not null && (_hasEnd ? _top.SeekBefore(_end) : _top.SeekLast());

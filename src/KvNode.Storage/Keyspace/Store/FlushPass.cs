@@ -421,12 +421,13 @@ internal sealed class FlushPass
             }
 
             _progress.Step(bytes: items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));
+            var isNew = items.IsOfNewCollection || items.Current.IsFreshItem;
             if (!items.Current.IsTombstone && ranges.FindDeleting(Tables.Items, items.Current.Key, items.Current.Sequence, items.Current.Value) is null)
             {
-                var kind = _sizes.ChangeItem(items.Current.Key, items.Current.Value, isDeleted: false);
+                var kind = _sizes.ChangeItem(items.Current.Key, items.Current.Value, isDeleted: false, isNew);
                 _writer.PutStored(Tables.Items, items.Current.Key, buffer.Compresses ? _compressor.OfItem(kind, items.Current.Value) : items.Current.Value);
             }
-            else if (!items.IsOfNewCollection)
+            else if (!isNew)
             {
                 DeleteItem(items.Current.Key);
             }
@@ -435,7 +436,7 @@ internal sealed class FlushPass
 
     private void DeleteItem(ReadOnlySpan<byte> name)
     {
-        _ = _sizes.ChangeItem(name, value: default, isDeleted: true);
+        _ = _sizes.ChangeItem(name, value: default, isDeleted: true, isNew: false);
         _ = _writer.Delete(Tables.Items, name);
     }
 

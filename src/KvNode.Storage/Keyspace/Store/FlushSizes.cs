@@ -48,8 +48,9 @@ internal sealed class FlushSizes
     }
 
     /// <summary>The caller is about to store or delete an item.</summary>
+    /// <param name="isNew">The disk is known to lack the item, so no search is needed.</param>
     /// <returns>The type of its collection.</returns>
-    public ValueKind ChangeItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isDeleted)
+    public ValueKind ChangeItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isDeleted, bool isNew)
     {
         var id = Layout.ReadId(name);
         ref var owner = ref CollectionsMarshal.GetValueRefOrNullRef(_owners, id);
@@ -63,7 +64,7 @@ internal sealed class FlushSizes
             owner.Change += RecordSizes.OfItem(owner.Layout, name, value);
         }
 
-        if (id < _firstNewId && _writer.TryGet(Tables.Items, name, out var old))
+        if (!isNew && id < _firstNewId && _writer.TryGet(Tables.Items, name, out var old))
         {
             owner.Change -= RecordSizes.OfItem(owner.Layout, name, old[..^RecordChecksum.Bytes]);
         }

@@ -18,6 +18,7 @@ internal sealed class ItemRemoval(LayerStack layers)
 {
     // The open runs, the innermost last. Each is of another kind.
     private readonly Run[] _runs = [new(), new()];
+    private readonly WaitingTombstones _waiting = new();
     private int _open;
 
     /// <summary>So many items of a run go one by one, and as many more for each range tombstone that the buffer has. So it is full before it has
@@ -38,10 +39,17 @@ internal sealed class ItemRemoval(LayerStack layers)
         layers.Top.Notes.NoteDeleted(++layers.Sequence, id, name);
         foreach (var run in _runs.AsSpan(0, _open))
         {
-            if (run.TryTake(kind, name))
+            if (!run.Covers(kind))
             {
-                return;
+                continue;
             }
+
+            if (!run.TryTake(kind, name))
+            {
+                _waiting.Add(layers.Top, layers.Sequence, name);
+            }
+
+            return;
         }
 
         layers.Top.Items.Delete(layers.Sequence, name);
@@ -50,6 +58,7 @@ internal sealed class ItemRemoval(LayerStack layers)
     public void EndRun()
     {
         var run = _runs[--_open];
+        _waiting.Write(layers.Top);
         if (run.HasTaken)
         {
             layers.DeleteRange(run.End(++layers.Sequence));
@@ -72,6 +81,8 @@ internal sealed class ItemRemoval(LayerStack layers)
         public long SinglesLeft { get; set; }
 
         public bool HasTaken => _taken > 0;
+
+        public bool Covers(byte kind) => kind == Kind || kind == Twins.Kind;
 
         /// <returns>True when the run's tombstone will delete the item.</returns>
         public bool TryTake(byte kind, ReadOnlySpan<byte> name)

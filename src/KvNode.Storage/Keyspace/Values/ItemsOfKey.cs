@@ -61,6 +61,22 @@ public readonly struct ItemsOfKey
     public ItemCursor Members(in KeyRange names = default) =>
         _hasDueMembers ? Collection.ScanLive(_view, _id, _inline, names) : Collection.Scan(_view, _id, _inline, Collection.Member, names).Of(_view, Kind);
 
+    /// <summary>Opens a walk over members in records that no meter counts. Its steps show deleted members too, and it ends at a long name on disk.</summary>
+    /// <returns>Null: the members have no records.</returns>
+    internal ItemCursor? PassMembers()
+    {
+        if (_id == 0)
+        {
+            return null;
+        }
+
+        var start = Collection.NameItem(stackalloc byte[Collection.PrefixBytes], _id, Collection.Member, default);
+        var end = Collection.NameItem(stackalloc byte[Collection.PrefixBytes], _id, Collection.Member + 1, default);
+        var records = _view.Layers.ScanItems(_id, new KeyRange { Start = start, End = end, HasEnd = true });
+        records.EndsAtLongKey = true;
+        return new ItemCursor(records, Collection.PrefixBytes, meter: null);
+    }
+
     /// <summary>Reads one of these, due or not.</summary>
     public bool TryGetMember(ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value) =>
         Collection.TryGet(_view, _id, _inline, Collection.Member, name, out value);

@@ -25,6 +25,9 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
     private long _keptBytes;
     private Siblings _siblings;
 
+    // The index in that leaf of the first record after the last key.
+    private int _next;
+
     // The nodes of branches between whose keys a search leads to that leaf; null: there is no bound.
     private Node? _lower;
     private Node? _upper;
@@ -78,7 +81,7 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
             return;
         }
 
-        var index = _leaf.FindRecord(key, out var isFound);
+        var index = FindInLeaf(key, out var isFound);
         if (isFound)
         {
             VerifyHit(index);
@@ -118,6 +121,22 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
     private bool IsInLeaf(ReadOnlySpan<byte> key) =>
         !_leaf.IsMissing && (_lower is not { } lower || NameOrder.Compare(key, lower.Key) >= 0) && (_upper is not { } upper || NameOrder.Compare(key, upper.Key) < 0);
 
+    /// <summary>A flush goes in key order, and most changes of items are neighbors. So the place after the last key is tried before a search.</summary>
+    private int FindInLeaf(ReadOnlySpan<byte> key, out bool isFound)
+    {
+        var index = _next;
+        var order = index < _leaf.Count ? NameOrder.Compare(_leaf[index].Key, key) : 1;
+        isFound = order == 0;
+        var isInGap = order > 0 && index > 0 && NameOrder.Compare(_leaf[index - 1].Key, key) < 0;
+        if (!isFound && !isInGap)
+        {
+            index = _leaf.FindRecord(key, out isFound);
+        }
+
+        _next = isFound ? index + 1 : index;
+        return index;
+    }
+
     private void Remember(ReadOnlySpan<byte> key)
     {
         key.CopyTo(_key);
@@ -137,6 +156,7 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
 
         _keptBytes = reader.File.PageBytes - _leaf.NodesBegin;
         _siblings = Siblings.Unread;
+        _next = 0;
     }
 
     private void VerifyHit(int index)

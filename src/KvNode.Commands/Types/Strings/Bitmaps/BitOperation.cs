@@ -119,11 +119,14 @@ internal static class BitOperation
             }
 
             var result = new ChunkedString(db, length);
-            for (var offset = 0; offset < (kind == Kind.And ? sources[^1].Length : length); offset += CommandLimits.StringPieceBytes)
+            using (db.Fill())
             {
-                var piece = buffer.AsSpan(0, Math.Min(CommandLimits.StringPieceBytes, length - offset));
-                Combine(kind, sources, offset, piece);
-                result.Add(offset, piece);
+                for (var offset = 0; offset < (kind == Kind.And ? sources[^1].Length : length); offset += CommandLimits.StringPieceBytes)
+                {
+                    var piece = buffer.AsSpan(0, Math.Min(CommandLimits.StringPieceBytes, length - offset));
+                    Combine(kind, sources, offset, piece);
+                    result.Add(offset, piece);
+                }
             }
 
             db.SetChunked(key, result);
@@ -239,10 +242,31 @@ internal static class BitOperation
         }
     }
 
+    /// <summary>Each call of the loop has a constant kind, so the compiler makes one loop for each, without a choice in it.</summary>
     private static void Combine(Kind kind, Span<byte> result, ReadOnlySpan<byte> source)
     {
-        var vectors = MemoryMarshal.Cast<byte, Vector128<byte>>(result[..source.Length]);
+        switch (kind)
+        {
+            case Kind.And:
+                CombineAll(Kind.And, result, source);
+                break;
+            case Kind.Or:
+                CombineAll(Kind.Or, result, source);
+                break;
+            case Kind.Diff1:
+                CombineAll(Kind.Diff1, result, source);
+                break;
+            default:
+                CombineAll(Kind.Xor, result, source);
+                break;
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static void CombineAll(Kind kind, Span<byte> result, ReadOnlySpan<byte> source)
+    {
         var others = MemoryMarshal.Cast<byte, Vector128<byte>>(source);
+        var vectors = MemoryMarshal.Cast<byte, Vector128<byte>>(result)[..others.Length];
         for (var i = 0; i < vectors.Length; i++)
         {
             vectors[i] = Combine(kind, vectors[i], others[i]);
