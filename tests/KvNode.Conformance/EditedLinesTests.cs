@@ -34,14 +34,40 @@ public sealed class EditedLinesTests : IDisposable
         Restart(Admin + "user ben on >b2 ~b* +@all\nuser cal on >c\n", flags);
         Assert.Equal("-WRONGPASS -WRONGPASS +OK -NOPERM +OK +OK", Ask("AUTH ann a", "AUTH ben b", "AUTH ben b2", "GET k", "AUTH cal c", "AUTH made m"));
 
-        // The first file returns. Its rights apply, but not its revoked user and password.
+        // The first file returns. It removes what it lacks, and gives back no revoked user or password.
         Restart(Admin + Ann + "user ben on >b ~* +@all\n", flags);
-        Assert.Equal("-WRONGPASS -WRONGPASS +OK nil -WRONGPASS", Ask("AUTH ann a", "AUTH ben b", "AUTH ben b2", "GET k", "AUTH cal c"));
-        _ = _node!.LogWith(Differ + "ann, ben.");
+        Assert.Equal("-WRONGPASS -WRONGPASS -WRONGPASS -WRONGPASS", Ask("AUTH ann a", "AUTH ben b", "AUTH ben b2", "AUTH cal c"));
+        Assert.Contains(Differ + "ann, ben.", _node!.LogWith("Listening on"), StringComparison.Ordinal);
         Assert.Equal("+OK +OK +OK", Ask("AUTH main", flag == "--config" ? "ACL SETUSER ann on >a" : "ACL LOAD", "AUTH ann a"));
 
         Restart(Admin, flags);
         Assert.Equal("-WRONGPASS", Ask("AUTH ann a"));
+    }
+
+    [Fact]
+    public void AnEditOfOtherRulesLeavesThePasswordThatACommandHasSet()
+    {
+        Restart(Admin + Ann, "--acl-file", FilePath);
+        Assert.Equal("+OK +OK", Ask("AUTH main", "ACL SETUSER ann >next <a"));
+        Restart(Admin + "user ann on >a ~a* +@all\n", "--acl-file", FilePath);
+        Assert.Equal("-WRONGPASS +OK -NOPERM", Ask("AUTH ann a", "AUTH ann next", "GET k"));
+    }
+
+    [Fact]
+    public void TheAclFileWinsOverRequirepassButMustNotOpenTheNode()
+    {
+        string[] flags = ["--acl-file", FilePath, "--requirepass", "main"];
+        Restart(Admin + Ann, flags);
+        Assert.Equal("-NOAUTH +OK +OK", Ask("GET k", "AUTH main", "AUTH ann a"));
+        Restart("user default on >next ~* &* +@all\n" + Ann, flags);
+        Assert.Equal("-WRONGPASS +OK", Ask("AUTH main", "AUTH next"));
+        _ = _node!.LogWith("requirepass has no effect");
+        foreach (var text in (string[])[Ann, "user default on nopass ~* &* +@all\n"])
+        {
+            File.WriteAllText(FilePath, text);
+            using var refused = NodeProcess.Spawn(new NodeOptions { DataDirectory = _directory.Sub("other"), Arguments = flags }, Ports.Free());
+            _ = refused.LogWith("gives the user default no password");
+        }
     }
 
     [Fact]

@@ -53,23 +53,19 @@ internal sealed class FirstUsers
 
     public bool HasDefault => _default is not null;
 
+    /// <summary>The ACL file gives <c>default</c> other passwords than that of <c>--requirepass</c>.</summary>
+    public bool OverridesPassword { get; private init; }
+
     /// <summary>Of all these users, beginning with <c>default</c>.</summary>
     public IEnumerable<UserRights> Rights => _listed.Select(static user => user.Rights).Prepend(_default).OfType<UserRights>();
 
     /// <exception cref="TextFileException">A line is wrong.</exception>
     public static FirstUsers Read(SecurityOptions options)
     {
+        var password = options.Password.Length == 0 ? null : PasswordHash.Rule(Encoding.UTF8.GetBytes(options.Password));
         if (options.UserFile.Length > 0)
         {
-            try
-            {
-                var ofFile = ReadFile(options);
-                return new FirstUsers(ofFile, [.. ofFile.Select(static _ => LineSource.AclFile)], password: null, options.UserFile);
-            }
-            catch (TextFileException e)
-            {
-                throw new TextFileException("--acl-file: " + e.Message);
-            }
+            return OfFile(options, password);
         }
 
         var lines = new UserList(options.GrantsAllChannels);
@@ -79,7 +75,6 @@ internal sealed class FirstUsers
         }
 
         var listed = lines.Finish();
-        var password = options.Password.Length == 0 ? null : PasswordHash.Rule(Encoding.UTF8.GetBytes(options.Password));
 
         // Redis's CONFIG REWRITE writes both.
         if (password is not null && listed.Index().FirstOrDefault(static one => IsDefault(one.Item)) is (var at, { } ofDefault)
@@ -119,6 +114,33 @@ internal sealed class FirstUsers
         var ofDefault = new ListedUser(User.DefaultName, _default ?? users.Default.Rights);
         var bytes = users.Bytes + ofDefault.Bytes + added.Where(static user => !IsDefault(user)).Sum(static user => user.Bytes);
         return bytes <= CommandLimits.UsersBytesMax ? commands : null;
+    }
+
+    /// <summary>Many a redis.conf has both <c>requirepass</c> and <c>aclfile</c>, and Redis then goes by the file alone. Without a line for
+    /// <c>default</c>, that leaves the server open, which the author of the password cannot have meant.</summary>
+    private static FirstUsers OfFile(SecurityOptions options, string? password)
+    {
+        IReadOnlyList<ListedUser> listed;
+        try
+        {
+            listed = ReadFile(options);
+        }
+        catch (TextFileException e)
+        {
+            throw new TextFileException("--acl-file: " + e.Message);
+        }
+
+        var ofDefault = listed.FirstOrDefault(IsDefault)?.Rights;
+        if (password is not null && ofDefault is null or { IsOpen: true })
+        {
+            throw new TextFileException($"--requirepass and --acl-file: {options.UserFile} gives the user default no password, and the file decides. "
+                + "Give it the line 'user default on >PASSWORD ~* &* +@all', or remove requirepass.");
+        }
+
+        return new FirstUsers(listed, [.. listed.Select(static _ => LineSource.AclFile)], password: null, options.UserFile)
+        {
+            OverridesPassword = password is not null && !ofDefault!.Passwords.Contains(password[1..], StringComparer.Ordinal),
+        };
     }
 
     /// <summary>ACL LOAD and ACL SAVE keep the file in step with the cluster. So a restart reads it again, and takes the kept bytes only if it is unusable.</summary>

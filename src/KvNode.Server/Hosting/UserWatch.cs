@@ -62,6 +62,11 @@ internal sealed class UserWatch : IAsyncDisposable
     public async Task BeginAsync(RaftEngine engine, Proposer proposer, bool hadNotes)
     {
         _hadNotes = hadNotes;
+        if (_first.OverridesPassword)
+        {
+            Log.UserWarning(_log, $"requirepass has no effect, because '{_first.File}' has a line for the user default without that password");
+        }
+
         var status = engine.Status;
         var isAlone = status.Members is [var only] && only.Id == status.NodeId;
         if (isAlone && _first.Objection is { } objection && IsUnused())

@@ -163,15 +163,16 @@ internal sealed record CliArguments
     /// <summary>The login names the user, because AUTH without one is an error where the user default needs no password.</summary>
     private static ServerAddress WithPasswordOf(SecurityOptions security, string user, ServerAddress server)
     {
-        if (user == User.DefaultName && security.Password.Length > 0)
-        {
-            return server.WithLogin(user, security.Password);
-        }
-
         var rule = (security.UserFile.Length > 0 ? AclFile.ReadLines(security.UserFile) : security.UserLines)
             .Where(line => line.Words is [var name, ..] && Encoding.Latin1.GetString(name) == user)
             .SelectMany(static line => line.Words.Skip(1))
             .LastOrDefault(static word => word is [(byte)'>', _, ..]);
+        var usesFlag = user == User.DefaultName && security.Password.Length > 0 && (rule is null || security.UserFile.Length == 0);
+        if (usesFlag)
+        {
+            return server.WithLogin(user, security.Password);
+        }
+
         return rule is null ? server : server with { User = user, Password = Encoding.Latin1.GetString(rule.AsSpan(1)) };
     }
 }

@@ -80,11 +80,6 @@ internal sealed record SecurityOptions
             return "--cluster-secret " + problem;
         }
 
-        if (Password.Length > 0 && UserFile.Length > 0)
-        {
-            return "--requirepass and --acl-file: only one of them; the file can have a line for the user default";
-        }
-
         if (UserLines.Count > 0 && UserFile.Length > 0)
         {
             return $"{UserLines[0].Source}: user lines and --acl-file: only one of them; move the lines into that file";

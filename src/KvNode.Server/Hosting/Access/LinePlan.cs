@@ -51,8 +51,9 @@ internal sealed class LinePlan
             var isRecorded = record?.Digest == votes.Key.Digest && !(isEdited && voters == 1);
             if (!isRecorded && (applies || unknown == 0))
             {
-                var grants = votes.Aggregate(record?.Grants ?? [], static (all, line) => Grants.Join(line.Record.Grants, all));
-                Add(votes.First(), grants, applies, isRecorded: level >= ClusterLevel.Seventh);
+                var ofLines = votes.Aggregate(Array.Empty<ulong>(), static (all, line) => Grants.Join(line.Record.Grants, all));
+                var agreedLine = votes.First() with { Record = votes.First().Record with { Grants = ofLines } };
+                Add(agreedLine, Grants.Join(ofLines, record?.Grants ?? []), applies, isRecorded: level >= ClusterLevel.Seventh);
             }
         }
     }
@@ -82,9 +83,10 @@ internal sealed class LinePlan
         return watches.Written.ToArray();
     }
 
-    /// <summary>The user of a line, without what was revoked. If none of its passwords is left, it keeps those that it has.</summary>
+    /// <summary>The user of a line, without what was revoked. If none of the line's passwords is left, the user keeps those that the edit does not remove.</summary>
+    /// <param name="removed">The grants that the edit takes away, unless the line has them.</param>
     /// <returns>Null: a deleted user stays deleted.</returns>
-    private static UserRights? Allowed(string name, UserRights wanted, UserRights? present, ulong[] grants)
+    private static UserRights? Allowed(string name, UserRights wanted, UserRights? present, ulong[] grants, ulong[] removed)
     {
         var isRevoked = wanted.IsOn && present is not { IsOn: true } && grants.Contains(Grants.OfLogin(name));
         if (isRevoked && present is null)
@@ -98,8 +100,13 @@ internal sealed class LinePlan
         List<string> rules = [.. wanted.Rules, isRevoked ? "off" : ""];
         if (opens || passwords.Count < wanted.Passwords.Count)
         {
+            if (passwords.Count == 0 && present is not null)
+            {
+                passwords.AddRange(present.Passwords.Where(hash => opens || !removed.Contains(Grants.OfPassword(name, hash))));
+            }
+
             rules.Add("resetpass");
-            rules.AddRange((passwords.Count > 0 ? passwords : present?.Passwords ?? []).Select(static hash => "#" + hash));
+            rules.AddRange(passwords.Select(static hash => "#" + hash));
         }
 
         return UserRights.From(rules);
@@ -141,7 +148,10 @@ internal sealed class LinePlan
         }
 
         var wanted = line.Password is { } hash ? UserRights.From([.. present!.Rules, "resetpass", "#" + hash]) : line.Rights;
-        if (Allowed(name, wanted, present, grants) is not { } rights || rights.Canonical == present?.Canonical)
+
+        // An edit removes the passwords of earlier lines. But a rollback of --requirepass would then lock out all clients, and the tools that could mend it.
+        var removed = line.Password is null ? line.Record.Grants : [];
+        if (Allowed(name, wanted, present, grants, removed) is not { } rights || rights.Canonical == present?.Canonical)
         {
             return true;
         }

@@ -88,6 +88,7 @@ internal sealed class LineWatch : IAsyncDisposable
             AddRemovals();
             if (await TryDecideAsync(status))
             {
+                Report(canDecide: true);
                 return;
             }
         }
@@ -190,15 +191,20 @@ internal sealed class LineWatch : IAsyncDisposable
             await SettleAsync();
             if (!_isReported && (isJudged || !canDecide || !_own.Present.Lines.Any(IsWaiting) || !IsVoter(status)))
             {
-                _isReported = true;
-                LineReport.Write(_log, _own.Present, _state, canDecide);
-                _ = _judged.TrySetResult();
+                Report(canDecide);
             }
         }
         catch (OperationCanceledException)
         {
             // The node stops.
         }
+    }
+
+    private void Report(bool canDecide)
+    {
+        _isReported = true;
+        LineReport.Write(_log, _own.Present, _state, canDecide);
+        _ = _judged.TrySetResult();
     }
 
     private static bool IsVoter(NodeStatus status) => status.Members.Any(member => member.Voter && member.Id == status.NodeId);

@@ -263,9 +263,9 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     {
         if (_loaded.FindChanged(noted) is { } changed)
         {
-            throw new TextFileException($"'{changed}' has changed since this node loaded it or wrote it, so Redis may have newer keys. "
-                + $"To go on with the node's own data, and without those keys, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
-                + $"To load Redis's files again, without the node's writes that they lack, move the node's files aside: {CommandThatClears()}");
+            throw new TextFileException($"'{changed}' has changed since this node loaded it or wrote it, so it is a backup, or Redis has run here. "
+                + $"To go on with the node's own data, and without that file's keys, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
+                + $"To restore the backup or to load Redis's files, without the node's writes that they lack, move the node's files aside: {CommandThatClears()}");
         }
     }
 

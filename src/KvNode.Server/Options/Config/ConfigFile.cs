@@ -146,9 +146,14 @@ internal sealed class ConfigFile
     }
 
     /// <summary>CONFIG REWRITE turns <c>requirepass</c> into a line for that user, and an edit of its password must still count.</summary>
-    /// <returns>The rule with the hash; null: the user has no password, or several.</returns>
+    /// <returns>The rule with the hash; null: the user has no password, or several, or an ACL file decides.</returns>
     private static string? PasswordOfDefault(SecurityOptions security)
     {
+        if (security.UserFile.Length > 0)
+        {
+            return null;
+        }
+
         if (security.Password.Length > 0)
         {
             return PasswordHash.Rule(Encoding.UTF8.GetBytes(security.Password));
