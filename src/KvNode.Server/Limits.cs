@@ -392,6 +392,29 @@ internal static class Limits
     /// <summary>A write that may return so much reserves the memory for its reply first.</summary>
     public const int ReservedReplyBytesMin = 1 * MiB;
 
+    /// <summary>At most so many equal blocking pops of a pipeline share an entry.</summary>
+    public const int ReadyPopsMax = 128;
+
+    /// <summary>A longer blocking pop is never proposed within its pass.</summary>
+    public const int ReadyPopBytesMax = 1 * KiB;
+
+    /// <summary>The estimated replies of those pops together.</summary>
+    public const int ReadyPopsReplyBytesMax = 128 * KiB;
+
+    /// <summary>A session keeps the buffer of such replies up to this length.</summary>
+    public const int KeptPopReplyBytesMax = 4 * KiB;
+
+    /// <summary>A report such as PUBSUB CHANNELS may run on a socket loop only if its command has at most so many bytes.</summary>
+    public const int ShortReportArgumentBytesMax = 128;
+
+    /// <summary>PUBSUB CHANNELS runs on a socket loop for up to so many channels, whose names have at most <see cref="PromptChannelBytesMax"/> together.</summary>
+    public const int PromptChannelsMax = 256;
+
+    public const int PromptChannelBytesMax = 8 * KiB;
+
+    /// <summary>Reports share a reading of the process's memory for so long. Redis takes one every 100 ms.</summary>
+    public const int ProcessMemoryMilliseconds = 10;
+
     /// <summary>Behind so many outstanding operations, the session estimates the reply of each shorter pop too.</summary>
     public const int UncountedPopsMax = 32;
 

@@ -58,7 +58,7 @@ public sealed class PopInDoubtTests : IDisposable
     {
         using var cluster = StartWith([]);
         var leader = cluster.WaitForLeader();
-        Assert.Equal(":2", Ask(leader, "RPUSH", "list", "job", "job").ToString());
+        Assert.Equal(":3", Ask(leader, "RPUSH", "list", "job", "job", "job").ToString());
         var (worker, killed) = (Own(leader), Own(leader));
         var id = killed.Call("CLIENT", "ID").Integer;
         var followers = cluster.Nodes.Where(node => node != leader).ToList();
@@ -67,6 +67,9 @@ public sealed class PopInDoubtTests : IDisposable
         // The injector keeps its last orders for 20 ms.
         Thread.Sleep(50);
         var logged = leader.TryInfo()!.LastLog;
+
+        // Both pops of a pipeline share their entry, and so its fate.
+        worker.Send("BRPOP", "list", "0");
         _ = Send(worker, "BRPOP list 0");
         cluster.WaitUntil(() => leader.TryInfo()?.LastLog > logged, "the pop is not logged");
         _ = Send(killed, "BRPOP list 0");
@@ -75,7 +78,7 @@ public sealed class PopInDoubtTests : IDisposable
         Assert.False(Ask(leader, "CLIENT", "KILL", "ID", id).IsError);
         AssertClosed(killed);
         followers.ForEach(static node => node.Faults.Set(""));
-        Assert.Equal(["list", "job"], worker.Read().Texts());
+        Assert.Equal(["list", "job", "list", "job"], [.. worker.Read().Texts(), .. worker.Read().Texts()]);
     }
 
     /// <summary>The others elect a leader without the pop, which never runs.</summary>

@@ -185,7 +185,7 @@ internal sealed class LoneNode : IDisposable
 
     /// <summary>As <see cref="Miss"/>, and this node's log has the entry. No entry may be applied meanwhile.</summary>
     /// <param name="isLost">A new leader replaces it.</param>
-    public void Log(string[] writes, bool isLost = false)
+    public void Log(string[] writes, bool isLost = false, bool isOwn = false)
     {
         Miss(writes);
         var index = Store.AppliedIndex + (ulong)_engine.Missed.Count;
@@ -197,7 +197,7 @@ internal sealed class LoneNode : IDisposable
 
         if (_machine.OnLogged(index))
         {
-            _machine.Preview(payload, isOwn: false);
+            _machine.Preview(payload, isOwn);
         }
     }
 

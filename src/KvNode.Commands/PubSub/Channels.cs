@@ -347,6 +347,16 @@ internal sealed class Channels
         }
     }
 
+    /// <summary>There are at most so many topics of a kind, and their names have at most so many bytes together.</summary>
+    public bool HasFewNames(TopicKind kind, int countMax, int bytesMax)
+    {
+        lock (_lock)
+        {
+            var topics = _topics[(int)kind];
+            return topics.Count <= countMax && topics.ToArray().Sum(static topic => (long)topic.Name.Length) <= bytesMax;
+        }
+    }
+
     public int SubscribersOf(TopicKind kind, ReadOnlySpan<byte> name)
     {
         lock (_lock)

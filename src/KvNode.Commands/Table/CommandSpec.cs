@@ -178,6 +178,9 @@ internal abstract class CommandSpec(
         _ => Crossing.Node,
     };
 
+    /// <inheritdoc cref="CommandCost.IgnoresLongValues"/>
+    public bool IgnoresLongValues { get; private set; }
+
     /// <summary>Looks once at all that the row says, so that no call has to.</summary>
     public void FindWay()
     {
@@ -185,6 +188,7 @@ internal abstract class CommandSpec(
             && Cost.Work is null && Cost.OptionWork is null && Reach.LeavesDatabase is null && !Cost.CopiesValue
             && KeyRules.CountAt == 0 && !Routing.IsForSubscribers
             && (this is ReadCommand { CursorAt: 0 } || (this is WriteCommand && Keys.First > 0 && Keys.First == Keys.Last));
+        IgnoresLongValues = CommandCost.IgnoresLongValues(this);
         MayWriteOneKeyBlindly = this is WriteCommand { Keys: { First: 1, Last: 1 }, Cost.IsBlind: not null };
         NamesOneKey = Keys.First > 0 && Keys.First == Keys.Last && KeyRules.CountAt == 0 && KeyRules.TargetWordFrom == 0
             && Reach.LeavesDatabase is null && ShardRefusal is null;

@@ -52,6 +52,9 @@ internal sealed class WaitRule(ValueKind kind, WaitTime tryReadTime, ServedCount
     /// Null: the client gets the null, and waits on without the key.</summary>
     public Func<byte[][], byte[][]>? LastRead { get; init; }
 
+    /// <summary>The command takes elements, and all its clients at one key compete for the same ones. <see cref="Count"/> then needs no arguments.</summary>
+    public bool IsOfPop => Queue is null && ReadOfKey is null && !TriesFirst;
+
     /// <summary>Its clients must hear when a key goes.</summary>
     public bool WatchesLoss => EndsWithKey || LastRead is not null;
 

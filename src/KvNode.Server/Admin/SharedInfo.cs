@@ -10,6 +10,23 @@ namespace KvNode.Server.Admin;
 internal sealed class SharedInfo
 {
     private volatile Report? _last;
+    private volatile MemoryReading? _memory;
+
+    /// <summary>The only figures that may be some milliseconds older than the command. The kernel takes longer for them than a node for all of
+    /// MEMORY STATS.</summary>
+    public ProcessMemory ProcessMemory
+    {
+        get
+        {
+            if (_memory is not { } reading || Stopwatch.GetElapsedTime(reading.Began).TotalMilliseconds > Limits.ProcessMemoryMilliseconds)
+            {
+                reading = new MemoryReading(Stopwatch.GetTimestamp(), ProcessMemory.Read());
+                _memory = reading;
+            }
+
+            return reading.Memory;
+        }
+    }
 
     /// <summary>The <see cref="InfoReport"/> in UTF-8. The caller must not change it.</summary>
     public byte[] Get(IFeatureHost node, ClientInfo client, string[] wanted)
@@ -30,4 +47,6 @@ internal sealed class SharedInfo
     }
 
     private sealed record Report(long Began, bool IsOfBalancerPort, byte[] Text);
+
+    private sealed record MemoryReading(long Began, ProcessMemory Memory);
 }

@@ -65,11 +65,13 @@ internal struct CallSize
     }
 
     /// <summary>Estimates the reply of the write that this is the size of, at the first call.</summary>
-    public long ReplyBytesOn(KeyspaceView view, CommandSpec spec, CommandArgs args)
+    /// <param name="recent">May have the estimate of a pop already.</param>
+    public long ReplyBytesOn(StoreReadView view, CommandSpec spec, CommandArgs args, RecentEstimate? recent = null)
     {
         if (!_knowsReplyBytes)
         {
-            ReplyBytes = ReplyEstimate.Of(spec, args, view);
+            var mayRecur = recent is not null && ReplyEstimate.IsPop(spec) && args.Raw.Length <= Limits.ReadyPopBytesMax;
+            ReplyBytes = mayRecur ? ReplyEstimate.OfRecurring(spec, args, view, recent!) : ReplyEstimate.Of(spec, args, view);
             _knowsReplyBytes = true;
         }
 

@@ -23,6 +23,9 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
 
     public LoopDeliveries Deliveries { get; } = new();
 
+    /// <summary>For the sessions of this lane.</summary>
+    public RecentEstimate RecentReply { get; } = new();
+
     /// <summary>The first turn makes it.</summary>
     public Pacer Pacer => field ??= new Pacer(proposer, this, engine);
 
@@ -50,10 +53,20 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
             }
         }
 
+        AddCopies(sink, raw, count: 1, cost);
+    }
+
+    /// <summary>Adds a write several times to one batch, so that all copies have the same outcome. They are not paced. Within a turn.</summary>
+    public void AddCopies(IReplySink sink, ReadOnlySpan<byte> raw, int count, in WriteCost cost)
+    {
         var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < CommandLimits.EntryBytesSoft;
         var batch = isOpen ? _open! : Open();
         var before = batch.HeldBytes;
-        batch.AddWrite(sink, raw, cost);
+        for (var i = 0; i < count; i++)
+        {
+            batch.AddWrite(sink, raw, cost);
+        }
+
         EndAdding(batch, before, isNew: !isOpen);
     }
 

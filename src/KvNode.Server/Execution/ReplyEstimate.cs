@@ -16,24 +16,29 @@ internal static class ReplyEstimate
     /// <summary>Its reply may be the only copy of what it removes.</summary>
     public static bool IsPop(CommandSpec spec) => (spec.KeyAccess & Pops) == Pops && !spec.Cost.HasShortReply;
 
+    /// <summary>False: the estimate is 0 whatever the store holds, so it needs no view.</summary>
+    public static bool MayBeLong(CommandSpec spec, CommandArgs args)
+    {
+        var returnsItems = spec.Group.Values == GroupValues.Collections && IsPop(spec);
+        return (returnsItems || spec.RunsScript || spec.Cost.ReturnsString?.Invoke(args) == true) && spec.Cost.IsBlind?.Invoke(args) != true;
+    }
+
     /// <summary>The stored bytes that a write may return, by its largest key.</summary>
     public static long Of(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
-        var returnsString = spec.Cost.ReturnsString?.Invoke(args) == true;
-        var returnsItems = spec.Group.Values == GroupValues.Collections && IsPop(spec);
-        var isScript = spec.RunsScript;
-        if (!(returnsString || returnsItems || isScript) || spec.Cost.IsBlind?.Invoke(args) == true)
+        if (!MayBeLong(spec, args))
         {
             return 0;
         }
 
         try
         {
-            if (isScript)
+            if (spec.RunsScript)
             {
                 return OfOneItem(spec, args, view);
             }
 
+            var returnsString = spec.Cost.ReturnsString?.Invoke(args) == true;
             return returnsString ? CommandCost.OfLargestKey(spec, args, view) : Math.Max(spec.Cost.Work?.Invoke(args, view) ?? 0, OfOneItem(spec, args, view));
         }
         catch (LongWalkException)
@@ -45,6 +50,19 @@ internal static class ReplyEstimate
             // The reply will most likely be an error.
             return 0;
         }
+    }
+
+    /// <summary>The same, or the recent estimate if that is of this command and state.</summary>
+    public static long OfRecurring(CommandSpec spec, CommandArgs args, StoreReadView view, RecentEstimate recent)
+    {
+        var name = RecentEstimate.NameOf(args.Raw, view);
+        if (!recent.TryGet(name, out var bytes))
+        {
+            bytes = Of(spec, args, view);
+            recent.Set(name, bytes);
+        }
+
+        return bytes;
     }
 
     /// <summary>As <see cref="Of"/>, for a refusal, so it must not be far too high. A script may return anything, and counts nothing.</summary>

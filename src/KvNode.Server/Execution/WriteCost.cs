@@ -28,9 +28,11 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
     /// <param name="isWatched">See <see cref="IsWatched"/>.</param>
     public static WriteCost Of(WriteCommand write, CommandArgs args, in CallSize size, bool isWatched)
     {
-        var isLong = write.Budget.AppliesTo(args) || write.Cost.AppliesSlowly || write.Flags.HasFlag(CommandFlags.Slow) || (isWatched && write.Cost.IsBlind is null);
+        var hasBudget = write.Budget.AppliesTo(args);
+        var isSlow = write.Cost.AppliesSlowly || write.Flags.HasFlag(CommandFlags.Slow);
+        var isLong = (hasBudget && !write.Cost.TouchesOneItem) || isSlow || (isWatched && write.Cost.IsBlind is null);
         var mayCostMuch = size.Estimate > ShortValuesEstimateMax || (size.Estimate > 0 && size.Bound == WorkBound.None);
-        return new WriteCost(size.Estimate, isLong, IsPaced: isLong || isWatched || mayCostMuch);
+        return new WriteCost(size.Estimate, isLong, IsPaced: isLong || hasBudget || isWatched || mayCostMuch);
     }
 
     /// <summary>An index or a feed can make any write costly.</summary>

@@ -121,10 +121,10 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
 
     /// <summary>The command counts as one call, however often it has run while it waited.</summary>
     /// <param name="hasRun">It has run before it waited, and is counted.</param>
-    private void Count(CommandSpec command, byte[] reply, bool hasRun)
+    public void Count(CommandSpec command, ReadOnlySpan<byte> reply, bool hasRun)
     {
         // A refusal of the user is counted where it is made, and a repeat at the member that answers it.
-        if (!reply.AsSpan().StartsWith("-NOPERM "u8) && !RunOrder.Again.SequenceEqual(reply))
+        if (!reply.StartsWith("-NOPERM "u8) && !RunOrder.Again.SequenceEqual(reply))
         {
             _ = command.Stats.Calls.Add(hasRun ? 0 : 1);
             invoker.CountIfError(command, reply);
@@ -152,6 +152,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
 
         var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count)
         {
+            HasMissed = command.HasMissed,
             Input = connection.Backlog,
             Connection = connection,
             Loop = connection.Socket?.Loop,

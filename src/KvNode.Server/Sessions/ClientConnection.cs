@@ -139,7 +139,10 @@ internal sealed class ClientConnection : IDisposable
     public Waiter? Waiter { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>The node has chosen the client's blocking command to take an element, and has no outcome yet. Any thread.</summary>
-    public bool HasPopInFlight => Waiter is { Spec: WriteCommand } waiter && !_services.Waiting.HasTakenNothing(waiter) && !waiter.IsOver;
+    public bool HasPopInFlight => HasReadyPops || (Waiter is { Spec: WriteCommand } waiter && !_services.Waiting.HasTakenNothing(waiter) && !waiter.IsOver);
+
+    /// <summary>The session's <see cref="ReadyPops"/> have no outcome yet. Any thread.</summary>
+    public bool HasReadyPops { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>A write waits in <see cref="WhenUnpausedAsync"/>. Any thread.</summary>
     public bool HasPausedWrite => _hasPausedWrite;

@@ -71,7 +71,7 @@ internal static class Dispatcher
                 return pass.Direct ? PassReads.ReadNow(ref pass, read, args) : PassReads.EnqueueRead(ref pass, read, args);
             }
 
-            if (!pass.Services.Store.HoldsLongValues)
+            if (spec.IgnoresLongValues || !pass.Services.Store.HoldsLongValues)
             {
                 return PassWrites.Write(ref pass, spec, args);
             }
@@ -199,12 +199,17 @@ internal static class Dispatcher
             Route.Local when pass.Session.Invoker.AsksMembers(spec) => pass.Defer(spec, args),
             Route.Local => RunLocal(ref pass, (LocalCommand)spec, args),
             Route.Alone when PassSubscribes.CanRun(ref pass, spec) => PassSubscribes.Run(ref pass, (LocalCommand)spec, args),
+            Route.Alone when spec is WriteCommand { Wait.IsOfPop: true } => PassPops.Run(ref pass, spec, args),
             Route.Alone => pass.Defer(spec, args),
+            Route.Slow when spec is LocalCommand local && IsShortNow(ref pass, local, args) => RunLocal(ref pass, local, args),
             Route.Slow when spec is ReadCommand { Routing.IsStatus: true } && PassTrials.TryRead(ref pass, spec, args) => Turn.Next,
             Route.Slow => pass.Defer(spec, args, isSlow: true),
             _ => throw new UnreachableException(),
         };
     }
+
+    private static bool IsShortNow(ref Pass pass, LocalCommand command, CommandArgs args) =>
+        pass.Direct && args.Raw.Length <= Limits.ShortReportArgumentBytesMax && command.IsShortNow?.Invoke(pass.Services.Node, args) == true;
 
     private static Turn RefuseBytes(ref Pass pass, ReadStatus status)
     {

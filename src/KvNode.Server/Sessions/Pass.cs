@@ -119,6 +119,10 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
         return ref _size;
     }
 
+    /// <summary>The stored bytes that the present write may return.</summary>
+    public long ReplyBytesOf(CommandSpec spec, scoped CommandArgs args) =>
+        ReplyEstimate.MayBeLong(spec, args) ? SizeOf(spec, args).ReplyBytesOn(Estimates(), spec, args, Lane.RecentReply) : 0;
+
     /// <summary>Ends the pass after the present command. The next one runs after the wait.</summary>
     public Turn WaitFor(IWait wait)
     {

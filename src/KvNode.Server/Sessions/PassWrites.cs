@@ -31,15 +31,13 @@ internal static class PassWrites
     private static bool MayJoinBatch(ref Pass pass, CommandSpec spec, CommandArgs args) =>
         !pass.Services.Proposer.ExpectsRefusal && (pass.Direct || (args.Raw.Length < CommandLimits.LargeCommandBytes && TryCountReply(ref pass, spec, args)));
 
-    private static long ReplyBytesOf(ref Pass pass, CommandSpec spec, CommandArgs args) => pass.SizeOf(spec, args).ReplyBytesOn(pass.Estimates(), spec, args);
-
     /// <returns>False: the client must take its replies first. Beyond its output buffer it would be cut off, and lose what it has popped.</returns>
     private static bool TryCountReply(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
         if (spec.Cost.ReturnsString?.Invoke(args) == true)
         {
             // Any number of clients can ask for the same string again and again.
-            pass.Sink.PoppedBytes += ReplyBytesOf(ref pass, spec, args);
+            pass.Sink.PoppedBytes += pass.ReplyBytesOf(spec, args);
             return pass.Sink.PoppedBytes <= Math.Min(Limits.ReservedReplyBytesMin, pass.Services.Options.OutputBufferBytesMax / 4);
         }
 
@@ -50,7 +48,7 @@ internal static class PassWrites
 
         if (pass.Outstanding >= Limits.UncountedPopsMax)
         {
-            pass.Sink.PoppedBytes += ReplyBytesOf(ref pass, spec, args);
+            pass.Sink.PoppedBytes += pass.ReplyBytesOf(spec, args);
         }
 
         return pass.Sink.PoppedBytes <= pass.Services.Options.OutputBufferBytesMax / 4;
@@ -106,7 +104,7 @@ internal static class PassWrites
             return false;
         }
 
-        return ReplyBytesOf(ref pass, spec, args) >= Limits.ReservedReplyBytesMin;
+        return pass.ReplyBytesOf(spec, args) >= Limits.ReservedReplyBytesMin;
     }
 
     /// <summary>A write whose work its own length does not bound; one that costs very much waits by itself.</summary>

@@ -24,6 +24,9 @@ internal sealed class PendingCommand(CommandSpec spec, byte[] raw, bool isSlow =
         _ => SlowQueue.Other,
     };
 
+    /// <summary>Of a blocking pop: it has been in the log, and has found nothing. See <see cref="Waiter.HasMissed"/>.</summary>
+    public bool HasMissed { get; init; }
+
     /// <summary>Some of the received bytes behind it. Valid while it runs.</summary>
     public ReadOnlyMemory<byte> Pipeline { get; set; }
 

@@ -149,5 +149,8 @@ internal class InnerReply(SessionServices services, ClientConnection connection,
         return !connection.Output.Closed;
     }
 
+    /// <summary>The replies that <see cref="Hold"/> has counted are delivered.</summary>
+    protected void EndHolding() => _heldBytes = 0;
+
     protected override void Take(ReadOnlySpan<byte> replies, int operations) => _reply.SetResult(replies.ToArray());
 }

@@ -51,7 +51,7 @@ internal readonly record struct RouteFacts(bool IsInTransaction, bool HasOutstan
 internal static class Router
 {
     /// <summary>The short cut of GET, SET and their like. Outside of a transaction such a read has <see cref="Route.Read"/>. Such a write joins
-    /// the batch while the store holds no long value.</summary>
+    /// the batch while the store holds no long value, or if it <see cref="CommandSpec.IgnoresLongValues"/>.</summary>
     public static bool TakesShortCut(CommandSpec spec, CommandArgs args) =>
         spec.HasShortCut && args.Count <= CommandCost.FewArguments && args.Raw.Length <= CommandLimits.PromptBytesMax;
 

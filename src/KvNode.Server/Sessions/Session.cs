@@ -81,6 +81,9 @@ internal sealed class Session : IDisposable
 
     public BlockedClient Blocked { get; }
 
+    /// <summary>Null until <see cref="PassPops"/> needs it.</summary>
+    public ReadyPops? ReadyPops { get; set; }
+
     /// <summary>A command has waited in vain at the <see cref="StartupGate"/>. No later one runs, because that may have been SELECT or MULTI.</summary>
     public bool IsTurnedAway { get; set; }
 

@@ -94,6 +94,20 @@ public sealed class EarlyWakeTests : IDisposable
         Assert.Equal(("2", "waits"), (ReplyOf(first), ReplyOf(second)));
     }
 
+    [Fact]
+    public void NobodyPassesAClientWhoseElementAReadyPopMayTake()
+    {
+        var pop = CommandReader.Parse(Pipeline("BLPOP a 0")[0]);
+        Assert.True(CommandTable.Default.TryFindRow(pop, out var spec));
+        Assert.True(Waiting.TryBeginReadyPops(spec, pop, database: 0));
+        var (first, second) = (Block(Move), Block(Move));
+        _ = Log("RPUSH a 1");
+        _node.Log(["BLPOP a 0"], isOwn: true);
+        Assert.Equal([first], Log("RPUSH a 2"));
+        Commit();
+        Assert.Equal(("2", "waits"), (ReplyOf(first), ReplyOf(second)));
+    }
+
     [Theory]
     [InlineData("RPUSH a 1", true)]
     [InlineData("RPUSH a 1|LPOP a", false)]

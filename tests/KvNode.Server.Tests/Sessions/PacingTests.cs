@@ -234,6 +234,14 @@ public sealed class PacingTests : IDisposable
         Assert.True(_node.IsLastEntryLong);
     }
 
+    /// <summary>A pipeline can move the same element of nearly a megabyte any number of times.</summary>
+    [Fact]
+    public void AMoveOfOneElementIsPacedAndNeedsNoApplyThread()
+    {
+        _ = _client.Ask(Encode("RPOPLPUSH a b"));
+        Assert.Equal((true, false), (_headers[^1].IsPaced, _node.IsLastEntryLong));
+    }
+
     [Fact]
     public async Task WritesThatWaitBehindAnOpenOutcomeAreNotExecuted()
     {

@@ -85,6 +85,20 @@ public sealed class RoundTripTests : IDisposable
         Assert.Equal(0, _node.Barriers);
     }
 
+    [Theory]
+    [InlineData(Limits.PromptChannelsMax, 4, 0)]
+    [InlineData(Limits.PromptChannelsMax + 1, 4, 1)]
+    [InlineData(16, Limits.PromptChannelBytesMax / 16, 0)]
+    [InlineData(16, (Limits.PromptChannelBytesMax / 16) + 1, 1)]
+    public void FewChannelsAreListedWithinThePass(int channels, int nameBytes, int deferred)
+    {
+        using var subscriber = _node.Connect();
+        var names = Enumerable.Range(0, channels).Select(i => $"{i}".PadLeft(nameBytes, 'c')).ToArray();
+        _ = subscriber.Run($"HELLO 3|SUBSCRIBE {string.Join(' ', names)}");
+        Assert.EndsWith("c1", Ask("PUBSUB CHANNELS *c1"), StringComparison.Ordinal);
+        Assert.Equal(deferred, _client.Session.Deferred);
+    }
+
     [Fact]
     public void AFailedWriteIsNoBarrier()
     {

@@ -18,6 +18,7 @@ public sealed class SessionWaitTests
         ("FetchWait", false, false),
         ("MovesCheck", true, false),
         ("NodeStateCheck", true, true),
+        ("OutcomeWait", false, false),
         ("PauseCheck", true, true),
         ("ReplicationCheck", true, false),
         ("RoundWait", false, false),

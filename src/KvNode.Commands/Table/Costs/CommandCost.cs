@@ -34,12 +34,25 @@ internal static class CommandCost
             return WorkBound.None;
         }
 
-        if (!ReadsValues(spec, args))
+        if (spec.IgnoresLongValues || !ReadsValues(spec, args))
         {
             return WorkBound.Arguments;
         }
 
-        return spec.Keys.Last == spec.Keys.First && spec.KeyRules.CountAt == 0 ? WorkBound.ShortValues : WorkBound.None;
+        return HasOneKey(spec) || spec.Cost.TouchesOneItem ? WorkBound.ShortValues : WorkBound.None;
+    }
+
+    /// <summary>A write of one key whose estimate would show nothing, even in a store with long values. INCR refuses a long string unread. HSET and LPUSH
+    /// read the head of their collection, which is always short, and return none of its items.</summary>
+    public static bool IgnoresLongValues(CommandSpec spec)
+    {
+        if (spec is not WriteCommand || !HasOneKey(spec) || spec.Cost.Work is not null || spec.Cost.ReturnsString is not null)
+        {
+            return false;
+        }
+
+        var readsHeadOnly = spec.Group.Values == GroupValues.Collections && (spec.Flags.HasFlag(CommandFlags.Fast) || spec.Cost.LeavesItems);
+        return spec.Cost.ReadsFewBytes || (readsHeadOnly && !spec.KeyAccess.HasFlag(KeyAccess.Access | KeyAccess.Delete));
     }
 
     /// <summary>The size of the largest value among the command's keys.</summary>
@@ -141,6 +154,8 @@ internal static class CommandCost
         var (sampled, bytes) = view.SampleItems(key, cost > CommandLimits.PromptCostMax ? SampledItems : count);
         return sampled == 0 ? cost : cost + (bytes * count / sampled);
     }
+
+    private static bool HasOneKey(CommandSpec spec) => spec.Keys.Last == spec.Keys.First && spec.KeyRules.CountAt == 0;
 
     private static long OfKey(KeyspaceView view, ReadOnlySpan<byte> key) =>
         !view.TryGet(key, out var value, out var kind) ? 0 : kind == ValueKind.String ? value.Length : view.CountItems(key) * ArgumentBytes;

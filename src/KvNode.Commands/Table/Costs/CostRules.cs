@@ -39,6 +39,12 @@ internal readonly struct CostRules()
     /// again; null: it does.</summary>
     public Func<CommandArgs, bool>? PassesRemovedOnly { get; init; }
 
+    /// <summary>A write that has a budget, although it touches only one element of each key. The thread that serves the clients may apply it.</summary>
+    public bool TouchesOneItem { get; init; }
+
+    /// <summary>A write that looks at only a few bytes of a string, however long that is, as INCR does.</summary>
+    public bool ReadsFewBytes { get; init; }
+
     /// <summary>A write that stores a string's old bytes again, or bytes that its arguments only stand for: however short it is, it
     /// costs them in memory and time.</summary>
     public bool CopiesValue { get; init; }

@@ -34,7 +34,7 @@ internal static class ListCommands
         {
             Syntax = "key index element",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            Cost = new() { LeavesItems = true, Records = ListRecords.OfSet },
+            Cost = new() { LeavesItems = true, TouchesOneItem = true, Records = ListRecords.OfSet },
             Event = KeyEvent.Plain("lset"),
         },
         Long("LINSERT", 5, "key <BEFORE | AFTER> pivot element", "Puts an element beside another one; returns the list's length.",

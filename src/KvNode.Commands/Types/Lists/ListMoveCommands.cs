@@ -30,7 +30,7 @@ internal static class ListMoveCommands
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
-            Cost = new() { LeavesItems = true, Records = ListRecords.OfMove },
+            Cost = new() { LeavesItems = true, TouchesOneItem = true, Records = ListRecords.OfMove },
             Event = NotifyMove,
             Space = SpaceUse.Takes,
         };

@@ -24,6 +24,7 @@ internal static class BoundedCounterCommands
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             Budget = BudgetRule.Never,
+            Cost = new() { ReadsFewBytes = true },
             Event = Notify,
         },
     ];

@@ -44,6 +44,7 @@ internal static class CounterCommands
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             Budget = BudgetRule.Never,
+            Cost = new() { ReadsFewBytes = true },
             Event = KeyEvent.Plain(keyEvent),
         };
 

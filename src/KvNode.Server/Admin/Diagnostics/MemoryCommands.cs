@@ -40,7 +40,7 @@ internal static class MemoryCommands
     {
         var stats = cx.Node.Stats;
         var heap = stats.MeasureHeap();
-        var process = ProcessMemory.Read();
+        var process = cx.Control.SharedInfo.ProcessMemory;
         var dataset = cx.Control.DatasetBytes;
         var keys = CountKeys(cx.Control);
         ReadOnlySpan<(string Name, long Value)> numbers =

@@ -116,7 +116,7 @@ internal static class NodeInfo
         using var view = node.OpenView();
         var settings = ClusterSettings.In(view);
         var heap = node.Stats.MeasureHeap();
-        var process = ProcessMemory.Read();
+        var process = node.SharedInfo.ProcessMemory;
         var store = node.StoreStatus;
         var data = node.DatasetBytes;
         var peak = node.Stats.NoteDataset(data);

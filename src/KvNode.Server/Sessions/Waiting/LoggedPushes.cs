@@ -45,13 +45,14 @@ internal sealed class LoggedPushes(CommandTable table, Func<int, ReadOnlySpan<by
         }
     }
 
-    public void Read(ReadOnlySpan<byte> payload, bool isOwn)
+    /// <param name="arePopsCounted">Each blocking pop in the payload is that of a <see cref="Waiter"/> of this node.</param>
+    public void Read(ReadOnlySpan<byte> payload, bool arePopsCounted)
     {
         try
         {
             // A push with a verdict may be refused.
             var isPlain = payload.Length <= Limits.PreviewedBytesMax && EntryHeader.Read(payload) is { Count: <= Limits.PreviewedCommandsMax, HasVerdicts: false };
-            if (!isPlain || !TryRead(EntryHeader.CommandsOf(payload), isOwn))
+            if (!isPlain || !TryRead(EntryHeader.CommandsOf(payload), arePopsCounted))
             {
                 UnknownAt = LastIndex;
             }
@@ -66,7 +67,7 @@ internal sealed class LoggedPushes(CommandTable table, Func<int, ReadOnlySpan<by
     private static bool MayWriteUnnamedKeys(CommandSpec spec) => spec.RunsScript || spec.Reach.LeavesDatabase is not null || spec.KeyRules.TargetWordFrom > 0
         || spec.Reach.InnerCommandAt > 0 || spec.IsOfNodes || !(spec.HasKeys || spec.Flags.HasFlag(CommandFlags.PubSub));
 
-    private bool TryRead(ReadOnlySpan<byte> rest, bool isOwn)
+    private bool TryRead(ReadOnlySpan<byte> rest, bool arePopsCounted)
     {
         var (database, outerDatabase, queued, mayAbort) = (0, 0, 0u, false);
         for (var commands = 0; commands < Limits.PreviewedCommandsMax && !rest.IsEmpty; commands++)
@@ -94,7 +95,7 @@ internal sealed class LoggedPushes(CommandTable table, Func<int, ReadOnlySpan<by
             if (spec is WriteCommand && spec.Group.Values != GroupValues.Strings && spec.ArityFits(args.Count))
             {
                 var sent = RunAsCommands.SentBy(spec, ref args);
-                NoteWrite(sent, args, database, isOwn, mayAbort: mayAbort && queued > 0);
+                NoteWrite(sent, args, database, arePopsCounted, mayAbort: mayAbort && queued > 0);
             }
 
             if (queued > 0 && --queued == 0)
@@ -106,7 +107,7 @@ internal sealed class LoggedPushes(CommandTable table, Func<int, ReadOnlySpan<by
         return rest.IsEmpty;
     }
 
-    private void NoteWrite(CommandSpec spec, CommandArgs args, int database, bool isOwn, bool mayAbort)
+    private void NoteWrite(CommandSpec spec, CommandArgs args, int database, bool arePopsCounted, bool mayAbort)
     {
         if (MayWriteUnnamedKeys(spec))
         {
@@ -114,7 +115,7 @@ internal sealed class LoggedPushes(CommandTable table, Func<int, ReadOnlySpan<by
         }
 
         // Such a pop takes the one element that was counted for it.
-        var isCountedPop = isOwn && spec is { Wait: not null, Keys.First: > 0 };
+        var isCountedPop = arePopsCounted && spec is { Wait: not null, Keys.First: > 0 };
         foreach (var at in new KeyPositions(spec, args))
         {
             if ((isCountedPop && at == spec.Keys.First) || find(database, args[at]) is not { } key)

@@ -40,6 +40,7 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
     private readonly WaitingMoves _moves = new();
     private long _lastNumber;
     private volatile int _count;
+    private int _readyPops;
     private int _keysWithQueues;
     private int _keysWithDependents;
     private bool _isRunning;
@@ -114,6 +115,28 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
 
         Poll(waiter, isFresh: false);
     }
+
+    /// <summary>Lets a pop go to the log without a place here. <see cref="EndReadyPops"/> follows its outcome.</summary>
+    /// <returns>False: a client waits at one of its keys, or moves elements to one, and comes first.</returns>
+    public bool TryBeginReadyPops(CommandSpec command, CommandArgs args, int database)
+    {
+        if (!IsIdle)
+        {
+            using var locked = _lock.EnterScope();
+            foreach (var at in new KeyPositions(command, args))
+            {
+                if (Find(database, args[at]) is not null)
+                {
+                    return false;
+                }
+            }
+        }
+
+        _ = Interlocked.Increment(ref _readyPops);
+        return true;
+    }
+
+    public void EndReadyPops() => Interlocked.Decrement(ref _readyPops);
 
     /// <inheritdoc cref="Commands.Stats.ServerStats.CountWaitedKeys"/>
     public (int Keys, int EndingWaits) CountKeys()
@@ -333,7 +356,8 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
     {
         lock (_lock)
         {
-            _pushes.Read(payload, isOwn);
+            // No queue has counted an element for a ready pop, and a client may have begun to wait at its key since.
+            _pushes.Read(payload, arePopsCounted: isOwn && Volatile.Read(ref _readyPops) == 0);
         }
 
         Start();

@@ -265,14 +265,15 @@ internal sealed class DiskKeyspace : IDisposable
         var reader = RentReader();
         try
         {
+            var (records, liveBytes, valuePageBytes) = reader.SumTables();
             return new DiskStatistics
             {
                 FileBytes = FileBytes,
                 UsedBytes = _environment.UsedBytes,
                 MapBytes = _environment.MapBytes,
-                LiveBytes = reader.LiveBytes,
-                ValuePageBytes = reader.ValuePageBytes,
-                Records = reader.Records,
+                LiveBytes = liveBytes,
+                ValuePageBytes = valuePageBytes,
+                Records = records,
                 ReadersInUse = _pool.InUse - 1,
             };
         }

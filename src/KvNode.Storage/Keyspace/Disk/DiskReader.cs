@@ -105,13 +105,13 @@ internal sealed class DiskReader(
     }
 
     /// <summary>LMDB records of all tables, links and chunks of long keys included.</summary>
-    public long Records => Sum(static table => (long)table.Entries);
+    public long Records => SumTables().Records;
 
     /// <summary>Bytes of the pages that keys, values and items take.</summary>
-    public long LiveBytes => Sum(static table => table.Bytes);
+    public long LiveBytes => SumTables().LiveBytes;
 
     /// <inheritdoc cref="DiskStatistics.ValuePageBytes"/>
-    public long ValuePageBytes => Sum(static table => (long)table.OverflowPages * table.PageSize);
+    public long ValuePageBytes => SumTables().ValuePageBytes;
 
     /// <summary>Whether the pages of values that have pages of their own are enough for a long one, or a long string was in chunks.</summary>
     public bool MayHoldLongValues =>
@@ -550,16 +550,20 @@ internal sealed class DiskReader(
         }
     }
 
-    private long Sum(Func<LmdbStatistics, long> ofTable)
+    /// <summary>Three figures for the price of one.</summary>
+    internal (long Records, long LiveBytes, long ValuePageBytes) SumTables()
     {
         EnsureOpen();
-        var sum = 0L;
+        var (records, liveBytes, valuePageBytes) = (0L, 0L, 0L);
         for (var table = 0; table < Tables.Count; table++)
         {
-            sum += ofTable(_transaction.Statistics(_databases[table]));
+            var statistics = _transaction.Statistics(_databases[table]);
+            records += (long)statistics.Entries;
+            liveBytes += statistics.Bytes;
+            valuePageBytes += (long)statistics.OverflowPages * statistics.PageSize;
         }
 
-        return sum;
+        return (records, liveBytes, valuePageBytes);
     }
 
     private ReadOnlySpan<byte> DatabasesBytes()
