@@ -55,6 +55,51 @@ public sealed class BufferItemsTests : IDisposable
         }
     }
 
+    /// <summary>A fill of 256 items stays out of the hash table.</summary>
+    [Theory]
+    [InlineData(255, 0)]
+    [InlineData(256, 256)]
+    public void FilledItemsAreFoundAndChanged(int items, int unhashed)
+    {
+        _buffer.Items.BeginFill();
+        for (var number = 0; number < items; number++)
+        {
+            _buffer.Items.Put(++_sequence, Name(2, 2 * number), [1], isNew: true);
+        }
+
+        _buffer.Items.EndFill();
+        var filled = _sequence;
+        Assert.Equal(unhashed, _buffer.Items.Unhashed);
+        for (var number = 0; number < items; number++)
+        {
+            if (number % 3 == 0)
+            {
+                _buffer.Items.Delete(++_sequence, Name(2, 2 * number));
+            }
+            else if (number % 3 == 1)
+            {
+                _buffer.Items.Put(++_sequence, Name(2, 2 * number), [2], isNew: false);
+            }
+        }
+
+        Assert.Equal(items + 1, _buffer.Records);
+        for (var number = 0; number < items; number++)
+        {
+            Assert.Equal(1, ValueOf(filled, Name(2, 2 * number)));
+        }
+
+        _buffer.Items.Sweep(_sequence);
+        for (var number = 0; number < items; number++)
+        {
+            Assert.Equal(((int[])[-1, 2, 1])[number % 3], ValueOf(_sequence, Name(2, 2 * number)));
+            Assert.Equal(-1, ValueOf(_sequence, Name(2, (2 * number) + 1)));
+            Assert.Equal(-1, ValueOf(_sequence, Name(3, 2 * number)));
+        }
+
+        int ValueOf(ulong sequence, byte[] name) =>
+            _buffer.TryGet(sequence, Tables.Items, name, KeyHash.Of(Tables.Items, name), out var value) == BufferLookup.Value ? value[0] : -1;
+    }
+
     /// <summary>The writer adds and sweeps items between those that stay. It splits nodes, and uses those of old trees again for the other list.</summary>
     [Fact]
     public async Task ReadersFindTheirItemsWhileTheTreesChange()

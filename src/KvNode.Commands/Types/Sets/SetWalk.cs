@@ -19,6 +19,7 @@ internal sealed class SetWalk : IDisposable
 
     // The set whose members are asked for, and those that decide about them.
     private readonly ItemCursor? _first;
+    private readonly int _firstIndex;
     private readonly MemberProbe[] _others = [];
 
     // All sets, or for a difference the others: each stands on a member, and the least of them comes first.
@@ -39,6 +40,7 @@ internal sealed class SetWalk : IDisposable
 
         var first = operation == SetOperation.Difference ? 0 : Array.IndexOf(sets, sets.MinBy(static set => set.Count));
         _first = sets[first].Members();
+        _firstIndex = first;
         ItemsOfKey[] others = [.. sets.AsSpan(0, first), .. sets.AsSpan(first + 1)];
         if (operation == SetOperation.Difference && sets[0].Count * others.Length > others.Sum(static set => set.Count))
         {
@@ -55,6 +57,22 @@ internal sealed class SetWalk : IDisposable
 
     /// <summary>The walk stands on a member of the result.</summary>
     public bool IsFound { get; private set; }
+
+    /// <summary>The value of the present member in a set that has it: any set of an intersection, or the first one of a difference. The walk has
+    /// just been there, and the meter charges a lookup all the same.</summary>
+    /// <returns>Valid until the next call.</returns>
+    public ReadOnlySpan<byte> ValueIn(int set)
+    {
+        if (set != _firstIndex)
+        {
+            _ = _others[set < _firstIndex ? set : set - 1].TryGet(Current, out var value);
+            return value;
+        }
+
+        _meter.Lookup(Current.Length);
+        _meter.Read(_first!.Value.Length);
+        return _first.Value;
+    }
 
     public bool MoveNext()
     {
@@ -168,7 +186,7 @@ internal sealed class SetWalk : IDisposable
     private bool IsPassed(ReadOnlySpan<byte> member)
     {
         var isFound = false;
-        while (_ordered.TryPeek(out var least, out _) && least.Name.SequenceCompareTo(member) is var order && order <= 0)
+        while (_ordered.TryPeek(out var least, out _) && NameOrder.Compare(least.Name, member) is var order && order <= 0)
         {
             _meter.Compute(MemberList.StepsToOrder(_ordered.Count, members: 1, member.Length));
             isFound |= order == 0;

@@ -13,9 +13,9 @@ internal sealed class CombinedMembers : IDisposable
     private readonly Func<double, double, double> _aggregate;
     private readonly WorkMeter _meter;
 
-    // For an intersection or a difference: the members, and the sets that give them their score.
+    // For an intersection or a difference: the members, and the number of sets that give them their score.
     private readonly SetWalk? _walk;
-    private readonly MemberProbe[] _scored = [];
+    private readonly int _scoredSets;
 
     // For a union: a cursor for each set, and the indexes of those that stand on a member. Of equal members the first set's comes first.
     private readonly ItemCursor[] _cursors = [];
@@ -38,7 +38,7 @@ internal sealed class CombinedMembers : IDisposable
         }
 
         _walk = new SetWalk(operation, Array.ConvertAll(_sets, static set => set.Items), meter);
-        _scored = Array.ConvertAll(operation == SetOperation.Difference ? _sets[..1] : _sets, set => new MemberProbe(set.Items, _sets[0].Count));
+        _scoredSets = operation == SetOperation.Difference ? 1 : _sets.Length;
     }
 
     /// <summary>Valid until the next call.</summary>
@@ -54,9 +54,9 @@ internal sealed class CombinedMembers : IDisposable
         }
 
         var isFound = _walk.MoveNext();
-        for (var i = 0; isFound && i < _scored.Length; i++)
+        for (var i = 0; isFound && i < _scoredSets; i++)
         {
-            _ = _scored[i].TryGet(Member, out var value);
+            var value = _walk.ValueIn(i);
             Score = i == 0 ? _sets[i].ScoreOf(value) : _aggregate(Score, _sets[i].ScoreOf(value));
         }
 
@@ -66,11 +66,6 @@ internal sealed class CombinedMembers : IDisposable
     public void Dispose()
     {
         _walk?.Dispose();
-        foreach (var set in _scored)
-        {
-            set.Dispose();
-        }
-
         foreach (var cursor in _cursors)
         {
             cursor.Dispose();

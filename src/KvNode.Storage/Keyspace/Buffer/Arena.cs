@@ -46,7 +46,9 @@ internal sealed unsafe class Arena(SpillingMemory source)
     /// <summary>As <see cref="Allocate"/>, but the memory need not be zero.</summary>
     public byte* AllocateValue(long bytes)
     {
-        if (bytes is < LongBytesMin or > LongBytesMax)
+        // A busy buffer can afford the second chunk for shorter values too.
+        var isBusy = _used >= ChunkBytes;
+        if (bytes > LongBytesMax || (bytes < LongBytesMin && !isBusy))
         {
             return Allocate(bytes);
         }

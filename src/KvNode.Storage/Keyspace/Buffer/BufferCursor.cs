@@ -63,6 +63,13 @@ internal sealed unsafe class ItemListCursor(BufferKey* list, ulong sequence) : B
 {
     private LeafSlot _slot;
 
+    /// <inheritdoc cref="ItemList.State.HasDeadEdge"/>
+    public bool HasDeadEdge
+    {
+        get => ItemList.StateOf(list)->HasDeadEdge;
+        set => ItemList.StateOf(list)->HasDeadEdge = value;
+    }
+
     public override bool SeekAtOrAfter(ReadOnlySpan<byte> key)
     {
         _ = ItemList.Find(list, key, isForward: true, out var next, out _slot);

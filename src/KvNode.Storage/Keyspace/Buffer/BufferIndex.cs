@@ -31,6 +31,8 @@ internal sealed unsafe class BufferIndex(SpillingMemory memory, int expectedCoun
     /// <summary>Writer only, or when nothing is written any more.</summary>
     public int Count { get; private set; }
 
+    public int ExpectedCount => expectedCount;
+
     /// <summary>Memory of all tables. The next one counts as far as it is filled, so that it does not take the writers' room at once. Any thread.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 

@@ -1,9 +1,14 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 
 namespace KvNode.Storage;
 
 /// <summary>The items of collections in one write buffer. Each collection has an <see cref="ItemList"/>, which is cheap to seek in.</summary>
-/// <remarks>One thread writes; any thread that holds a pin opens cursors.</remarks>
+/// <remarks>
+/// <para>One thread writes; any thread that holds a pin opens cursors and finds items.</para>
+/// <para>The items of a large fill are only in their list, and not in the hash table. Each would cost a cache miss there, and few are looked up before
+/// the flush. A lookup that misses the table searches the list's tree instead. The first write of such an item enters it into the table.</para>
+/// </remarks>
 internal sealed unsafe class BufferItems
 {
     // After so many keys the remaining lists wait for the next batch.
@@ -11,6 +16,9 @@ internal sealed unsafe class BufferItems
 
     // A fill indexes its items when it has so many, so its lists stay short.
     private const int FilledMax = 512 * 1024;
+
+    // The items of a smaller fill go into the hash table.
+    private const int UnhashedItemsMin = 256;
 
     private readonly BufferIndex _index;
     private readonly RecordWriter _writer;
@@ -23,6 +31,9 @@ internal sealed unsafe class BufferItems
     // The new items since BeginFill, which are neither in the hash table nor in a list yet.
     private readonly FilledItems _filled = new();
     private bool _isFilling;
+
+    // No collection with a smaller id has items that the hash table lacks.
+    private ulong _firstUnhashedId = ulong.MaxValue;
 
     // The list that the writer has used last, or null.
     private BufferKey* _lastList;
@@ -43,6 +54,9 @@ internal sealed unsafe class BufferItems
     public DeadStretches Dead { get; }
 
     public RangeList Ranges { get; }
+
+    /// <summary>The number of items that the hash table lacks. Writer only, or when nothing is written any more.</summary>
+    public int Unhashed { get; private set; }
 
     /// <param name="isNew">The collection has no item of this name.</param>
     /// <param name="room">See <see cref="BufferVersion.Room"/>.</param>
@@ -114,9 +128,27 @@ internal sealed unsafe class BufferItems
     {
         Span<byte> id = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(id, collectionId);
-        var list = _index.Find(Tables.Items, id, KeyHash.Of(Tables.Items, id));
+        var list = FindList(id);
         return list == null ? null : new ItemListCursor(list, sequence);
     }
+
+    /// <summary>Finds the key of an item after a miss in the hash table; null when the buffer has none.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public BufferKey* FindUnhashed(ReadOnlySpan<byte> name) => Layout.ReadId(name) < Volatile.Read(ref _firstUnhashedId) ? null : SearchList(name);
+
+    private BufferKey* SearchList(ReadOnlySpan<byte> name)
+    {
+        var list = FindList(name[..sizeof(ulong)]);
+        if (list == null || !ItemList.StateOf(list)->HasUnhashed)
+        {
+            return null;
+        }
+
+        _ = ItemList.Find(list, name, isForward: true, out var key, out _);
+        return key != null && BufferKey.Bytes(key).SequenceEqual(name) ? key : null;
+    }
+
+    private BufferKey* FindList(ReadOnlySpan<byte> id) => _index.Find(Tables.Items, id, KeyHash.Of(Tables.Items, id));
 
     /// <summary>Finds an item's key, or makes one that no reader finds before <see cref="Link"/>.</summary>
     private Location Locate(ReadOnlySpan<byte> name, ulong hash)
@@ -126,6 +158,12 @@ internal sealed unsafe class BufferItems
         {
             place.Hash = hash;
             place.Key = _index.Find(Tables.Items, name, place.Hash, out place.Slot);
+            if (place.Key == null && FindUnhashed(name) is var listed && listed != null)
+            {
+                _index.Insert(place.Slot, hash, listed);
+                Unhashed--;
+                place.Key = listed;
+            }
         }
 
         place.IsNew = place.Key == null;
@@ -156,9 +194,19 @@ internal sealed unsafe class BufferItems
         }
 
         var keys = _filled.Sort();
-        _index.InsertAll(keys);
         var list = ListOf(BufferKey.Bytes((BufferKey*)keys[0]));
         Invariant.Check(list == ListOf(BufferKey.Bytes((BufferKey*)keys[^1])), "one collection is filled at a time");
+        if (keys.Length < UnhashedItemsMin)
+        {
+            _index.InsertAll(keys);
+        }
+        else
+        {
+            ItemList.StateOf(list)->HasUnhashed = true;
+            Volatile.Write(ref _firstUnhashedId, Math.Min(_firstUnhashedId, Layout.ReadId(BufferKey.Bytes(list))));
+            Unhashed += keys.Length;
+        }
+
         ItemList.Insert(list, keys, _nodes);
         _filled.Clear();
     }

@@ -56,9 +56,10 @@ internal sealed unsafe class FilledItems
 
     private static void SortIfNeeded(Span<nint> keys)
     {
-        if (!KeySorter.IsSorted(keys))
+        if (!KeySorter.Ascend(keys))
         {
             KeySorter.Sort(keys);
+            Invariant.Check(KeySorter.Ascend(keys), "a fill adds each item once");
         }
     }
 }

@@ -122,6 +122,8 @@ internal static unsafe class ItemList
         return LastBefore(ItemTree.FindBefore(root, name, out slot), name, out next);
     }
 
+    public static State* StateOf(BufferKey* list) => (State*)((byte*)list + sizeof(BufferKey) + sizeof(ulong));
+
     private static void BuildTree(BufferKey* list, ItemNodes nodes)
     {
         var state = StateOf(list);
@@ -140,9 +142,7 @@ internal static unsafe class ItemList
         return at;
     }
 
-    private static State* StateOf(BufferKey* list) => (State*)((byte*)list + sizeof(BufferKey) + sizeof(ulong));
-
-    /// <summary>Readers use only the root.</summary>
+    /// <summary>Readers use only the root, <see cref="HasUnhashed"/> and <see cref="HasDeadEdge"/>.</summary>
     internal struct State
     {
         /// <summary>0: the list has no tree.</summary>
@@ -163,5 +163,11 @@ internal static unsafe class ItemList
         public bool IsDue;
 
         public byte LastKind;
+
+        /// <summary>The hash table lacks some of its keys. The writer sets it before any view shows them.</summary>
+        public bool HasUnhashed;
+
+        /// <summary>A walk has begun with many deleted items. It is a hint, which any thread may set.</summary>
+        public bool HasDeadEdge;
     }
 }

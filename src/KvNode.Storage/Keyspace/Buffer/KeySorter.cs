@@ -42,11 +42,12 @@ internal static unsafe class KeySorter
 
     public static int ScratchWordsOf(int keys) => 2 * keys;
 
-    public static bool IsSorted(ReadOnlySpan<nint> keys)
+    /// <summary>The keys are in order, and no two are equal.</summary>
+    public static bool Ascend(ReadOnlySpan<nint> keys)
     {
         for (var i = 1; i < keys.Length; i++)
         {
-            if (Key(keys[i - 1]).SequenceCompareTo(Key(keys[i])) > 0)
+            if (Key(keys[i - 1]).SequenceCompareTo(Key(keys[i])) >= 0)
             {
                 return false;
             }

@@ -50,7 +50,7 @@ internal sealed unsafe class WriteBuffer
     /// <param name="firstCollectionId">Collections with this id or a later one are born in this buffer.</param>
     /// <param name="firstSequence">All writes have greater sequence numbers.</param>
     /// <param name="afterIndex">All writes are of later entries, and the layers below hold everything up to this one.</param>
-    /// <param name="expectedRecords">The <see cref="Records"/> of the buffer before.</param>
+    /// <param name="expectedRecords">The <see cref="NextExpectedRecords"/> of the buffer before.</param>
     public WriteBuffer(ulong firstCollectionId = Layout.FirstId, ulong firstSequence = 0, ulong afterIndex = 0, MemorySpill? spill = null, int expectedRecords = 0)
     {
         _memory = new SpillingMemory(spill);
@@ -141,7 +141,10 @@ internal sealed unsafe class WriteBuffer
     public int Runs => _order.Snapshot(out _).Length;
 
     /// <summary>The same as <see cref="Keys"/> with the items of collections. Only when nothing is written any more.</summary>
-    public int Records => Index.Count;
+    public int Records => Index.Count + Items.Unhashed;
+
+    /// <summary>The size for which the next buffer's hash table grows quickly. It fades, so that one quiet interval between two flushes does not reset it.</summary>
+    public int NextExpectedRecords => Math.Max(Index.Count, Index.ExpectedCount / 4 * 3);
 
     /// <summary>Counts deleted and expired records that a walk has passed one by one. Any thread.</summary>
     public void NoteLostSteps(long steps) => Interlocked.Add(ref _stepsLost, steps);
@@ -263,7 +266,7 @@ internal sealed unsafe class WriteBuffer
     public BufferLookup TryGet(ulong sequence, int table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> value)
     {
         value = default;
-        var found = Index.Find(table, key, hash);
+        var found = Find(table, key, hash);
         return found == null ? BufferLookup.Missing : TryGetAt((nint)found, sequence, out value);
     }
 
@@ -290,7 +293,7 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The sequence number of the key's last write up to <paramref name="sequence"/>; 0 when there is none.</summary>
     public ulong LastWrite(ulong sequence, int table, ReadOnlySpan<byte> key, ulong hash)
     {
-        var found = Index.Find(table, key, hash);
+        var found = Find(table, key, hash);
         var version = found == null ? null : BufferKey.VisibleAt(found, sequence);
         return version == null ? 0 : version->Sequence;
     }
@@ -323,6 +326,13 @@ internal sealed unsafe class WriteBuffer
 
         KeySorter.Sort(keys);
         return keys;
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private BufferKey* Find(int table, scoped ReadOnlySpan<byte> key, ulong hash)
+    {
+        var found = Index.Find(table, key, hash);
+        return found == null && table == Tables.Items ? Items.FindUnhashed(key) : found;
     }
 
     private void AddKey(ulong* slot, ulong hash, BufferKey* key)

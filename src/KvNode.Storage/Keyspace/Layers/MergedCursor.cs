@@ -61,6 +61,9 @@ internal sealed class MergedCursor(
     // Deleted and expired records that it has passed one by one.
     private long _stepsLost;
 
+    // Null unless the walk has begun at an edge of this list's collection, and with a deleted item.
+    private ItemListCursor? _deadEdgeList;
+
     // The range tombstone that deletes the current record.
     private RangeTombstone? _deletedBy;
 
@@ -154,6 +157,7 @@ internal sealed class MergedCursor(
         if (_stepsLost >= DeadRun.StepsMin)
         {
             layers.Top.NoteLostSteps(_stepsLost);
+            _deadEdgeList?.HasDeadEdge = true;
             if (_top is RunCursor)
             {
                 layers.Top.NoteLostKeySteps(_stepsLost);
@@ -205,9 +209,9 @@ internal sealed class MergedCursor(
         }
         else if (!_begun)
         {
-            if (MayJumpFromEdge())
+            if ((_top ?? _flushing) is ItemListCursor list && StartsAtEdge())
             {
-                return BeginAtEdge();
+                return BeginAtEdge(list);
             }
 
             SeekAll();
@@ -228,21 +232,14 @@ internal sealed class MergedCursor(
         return isFound;
     }
 
-    /// <summary>Only the writer looks for a stretch before it has met a deleted item, because the search takes a lock.</summary>
-    private bool MayJumpFromEdge()
-    {
-        if (layers.IsPublished || (_top ?? _flushing) is not ItemListCursor)
-        {
-            return false;
-        }
+    private bool StartsAtEdge() => _descending ? _hasEnd && _end.Length <= EdgeBytesMax : !_startExclusive && _start.Length <= EdgeBytesMax;
 
-        return _descending ? _hasEnd && _end.Length <= EdgeBytesMax : !_startExclusive && _start.Length <= EdgeBytesMax;
-    }
-
-    private bool BeginAtEdge()
+    /// <summary>The search for a stretch takes a lock. So it comes before the first seek only in a collection where that has been of use.</summary>
+    private bool BeginAtEdge(ItemListCursor list)
     {
         var edge = _descending ? _end : _start;
-        var hasJumped = _dead.TryJumpFrom(edge, out var target);
+        ReadOnlySpan<byte> target = edge;
+        var hasJumped = list.HasDeadEdge && _dead.TryJumpFrom(edge, out target);
         PrepareLayers();
         _topLive = _top is not null;
         _flushingLive = _flushing is not null;
@@ -253,6 +250,7 @@ internal sealed class MergedCursor(
         if (_dead.IsOpen)
         {
             _dead.BeginAt(edge, hasJumped);
+            _deadEdgeList = list;
         }
 
         return isFound;

@@ -580,7 +580,7 @@ internal sealed class Flusher
             return null;
         }
 
-        var fresh = new WriteBuffer(state.NextCollectionId, state.Sequence, state.Index, _bufferSize.Spill, active.Records) { Notes = active.Notes };
+        var fresh = new WriteBuffer(state.NextCollectionId, state.Sequence, state.Index, _bufferSize.Spill, active.NextExpectedRecords) { Notes = active.Notes };
         _tables.Seal();
         _size.Seal();
         lock (_gate)

@@ -636,13 +636,17 @@ public ref struct Collection
     }
 
     /// <summary>Makes records of inline items, if it has such. Nothing counts this work: another node may have records already.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal void MoveToRecords(WriteView writer)
     {
-        if (!_inline.IsPresent)
+        if (_inline.IsPresent)
         {
-            return;
+            MoveInlineItems(writer);
         }
+    }
 
+    private void MoveInlineItems(WriteView writer)
+    {
         using var paused = writer.Meter.Pause();
         using var fill = writer.Fill();
         _id = writer.TakeCollectionId();
