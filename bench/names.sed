@@ -11,6 +11,7 @@ s/[|] cluster [|]/| three nodes |/
 
 s/ZRANGE large/ZRANGE of one page in a large set/
 s/(ZADD|ZREVRANK) large/\1 in a large set/
+s/MGET 10 -P/MGET of ten keys -P/
 s/PUBLISH to 100 -P/PUBLISH to 100 subscribers -P/
 s/,? -c 1\b/, one connection/g
 s/,? -c ([0-9]+)/, \1 connections/g

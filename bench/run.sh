@@ -14,7 +14,7 @@
 #   GATE_NS=150       a repetition counts only between two cache-line round trips below this (0 = no gate)
 #   GATE_SECONDS=60   time the gate may cost in all; then repetitions are taken as they come
 #   KEYS=...          keys that are read and written (values: 1000000, cluster: 100000)
-#   OPERATIONS="set get"   rows of the table (values: also those from hset to publish)
+#   OPERATIONS="set get"   rows of the table (values: also mget, scan and the others that values.sh knows)
 #   cluster only:
 #   ETCD=etcd
 #   values only:

@@ -14,10 +14,11 @@ SERVERS=${SERVERS:-kvnode cluster redis valkey garnet}
 baseline_files=baseline
 notes=$work/notes.csv
 
-rows+="SET_-c_1       3000  1 $KEYS -c 1 SET key:__rand_int__ $value
+rows+="MGET_10      60000 16 $KEYS MGET $(printf 'key:__rand_int__ %.0s' {1..10})
+SET_-c_1       3000  1 $KEYS -c 1 SET key:__rand_int__ $value
 GET_-c_1      15000  1 $KEYS -c 1 GET key:__rand_int__
 "
-known="set get hset hgetall zadd zrange zrevrank lpush evalsha xadd scan publish"
+known="set get mget hset hgetall zadd zrange zrevrank lpush evalsha xadd scan publish"
 OPERATIONS=${OPERATIONS:-$known}
 
 row_load() { # server connections requests pipeline keys command...

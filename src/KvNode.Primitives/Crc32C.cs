@@ -10,6 +10,10 @@ public static class Crc32C
     // From here on the library is faster than the processor's instruction, which waits for the word before.
     private const int LongBytes = 1024;
 
+    // From here on a piece is cut into blocks, on which the processor works side by side.
+    private const int BlocksBytesMin = 256;
+    private const int BlockBytes = 64;
+
     [ThreadStatic]
     private static Crc32? t_joined;
 
@@ -17,7 +21,7 @@ public static class Crc32C
     public static Crc32 Begin() => new(Crc32ParameterSet.Crc32C);
 
     public static uint Of(ReadOnlySpan<byte> bytes) =>
-        bytes.Length < LongBytes ? OfShort(bytes, default) : Crc32.HashToUInt32(Crc32ParameterSet.Crc32C, bytes);
+        bytes.Length < LongBytes ? OfShort(default, bytes) : Crc32.HashToUInt32(Crc32ParameterSet.Crc32C, bytes);
 
     /// <summary>Of two pieces as if they were one.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -61,7 +65,39 @@ public static class Crc32C
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static uint OfShort(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
-        X64CrcStep.IsSupported ? OfShort<X64CrcStep>(first, second) : OfShort<AnyCrcStep>(first, second);
+        X64CrcStep.IsSupported ? OfPieces<X64CrcStep>(first, second) : OfPieces<AnyCrcStep>(first, second);
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static uint OfPieces<TStep>(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+        where TStep : struct, ICrcStep => second.Length < BlocksBytesMin ? OfShort<TStep>(first, second) : OfBlocks<TStep>(first, second);
+
+    /// <summary>Each instruction waits three cycles for the one before it. A CRC is linear, so each block begins from zero and waits for no other.
+    /// The CRC of the earlier bytes joins it afterwards, as if a block of zeros had followed these bytes.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static uint OfBlocks<TStep>(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+        where TStep : struct, ICrcStep
+    {
+        var table = new ReadOnlySpan<uint>(ZeroBlock.Table, 0, ZeroBlock.Entries);
+        var crc = Append<TStep>(uint.MaxValue, first);
+        for (; second.Length >= BlockBytes; second = second[BlockBytes..])
+        {
+            ref var start = ref MemoryMarshal.GetReference(second);
+            var block = AddFour<TStep>(AddFour<TStep>(0, ref start), ref Unsafe.Add(ref start, BlockBytes / 2));
+            crc = block ^ table[(byte)crc] ^ table[256 + (byte)(crc >> 8)] ^ (table[512 + (byte)(crc >> 16)] ^ table[768 + (int)(crc >> 24)]);
+        }
+
+        return ~Append<TStep>(crc, second);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static uint AddFour<TStep>(uint crc, ref byte words)
+        where TStep : struct, ICrcStep
+    {
+        crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref words));
+        crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, sizeof(ulong))));
+        crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, 2 * sizeof(ulong))));
+        return TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, 3 * sizeof(ulong))));
+    }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static uint OfShort<TStep>(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
@@ -75,10 +111,7 @@ public static class Crc32C
         var left = bytes.Length;
         for (; left >= 4 * sizeof(ulong); left -= 4 * sizeof(ulong))
         {
-            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref next));
-            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, sizeof(ulong))));
-            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, 2 * sizeof(ulong))));
-            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, 3 * sizeof(ulong))));
+            crc = AddFour<TStep>(crc, ref next);
             next = ref Unsafe.Add(ref next, 4 * sizeof(ulong));
         }
 
@@ -110,5 +143,25 @@ public static class Crc32C
         joined.Append(first);
         joined.Append(second);
         return joined.GetCurrentHashAsUInt32();
+    }
+
+    private static class ZeroBlock
+    {
+        public const int Entries = 256 * sizeof(uint);
+
+        /// <summary>At 256 * n + b: what a block of zeros makes of a CRC whose byte n is b, and whose other bytes are 0.</summary>
+        public static readonly uint[] Table = Make();
+
+        private static uint[] Make()
+        {
+            var table = new uint[Entries];
+            var zeros = new byte[BlockBytes];
+            for (var at = 0; at < table.Length; at++)
+            {
+                table[at] = Append<AnyCrcStep>((uint)(at % 256) << (at / 256 * 8), zeros);
+            }
+
+            return table;
+        }
     }
 }

@@ -48,9 +48,11 @@ public static class ShortDouble
     /// <returns>The length of the text.</returns>
     public static int Write(double value, Span<byte> target)
     {
-        if (Math.Abs(value) <= WholeMax && value == Math.Truncate(value))
+        // Math.Truncate is a call into the C library in the native program, which cannot assume SSE 4.1.
+        var whole = double.ConvertToIntegerNative<long>(value);
+        if (Math.Abs(value) <= WholeMax && value == whole)
         {
-            _ = Utf8Formatter.TryFormat((long)value, target, out var length);
+            _ = Utf8Formatter.TryFormat(whole, target, out var length);
             return length;
         }
 

@@ -323,10 +323,10 @@ internal static class Limits
     /// <summary>A connection keeps an array of this size for its replies.</summary>
     public const int ShortReplyBytesMax = 512;
 
-    /// <summary>The first pooled array of a connection's unsent bytes. Replies that fill it do not wait for the end of the loop's pass.</summary>
+    /// <summary>The first pooled array of a connection's unsent bytes. Replies that fill it do not wait for the end of the loop's pass, so they need no copy.</summary>
     public const int SocketSendBytesMin = 16 * KiB;
 
-    /// <summary>Each further array. A reply of this length or more goes to the socket without a copy, as far as that takes it.</summary>
+    /// <summary>Each further array. A reply of this length or more never waits for others, and goes to the socket without a copy, as far as that takes it.</summary>
     public const int SocketSendBytesMax = 64 * KiB;
 
     /// <summary>How long the handshake of TLS may take, in milliseconds.</summary>

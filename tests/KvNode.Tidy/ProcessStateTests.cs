@@ -54,6 +54,7 @@ public sealed class ProcessStateTests
         ["Pass.t_lacked"] = Scratch,
         ["PromptQuota.t_quota"] = Scratch,
         ["ReplyQueue.t_messages"] = Scratch,
+        ["ScanWalk.t_spare"] = Scratch,
         ["ScriptRun._spare"] = Scratch,
         ["TrackingClient.t_writer"] = Scratch,
         ["WorkerCredit.t_ranges"] = Scratch,

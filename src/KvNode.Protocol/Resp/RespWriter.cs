@@ -178,7 +178,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
         var headerBytes = WriteShortNumber(ref start, (byte)'$', (uint)payload.Length);
         Unsafe.WriteUnaligned(ref Unsafe.Add(ref start, headerBytes + payload.Length), LineEnd);
         _length = at + headerBytes + payload.Length + sizeof(ushort);
-        payload.CopyTo(MemoryMarshal.CreateSpan(ref Unsafe.Add(ref start, headerBytes), payload.Length));
+        Copy(payload, ref Unsafe.Add(ref start, headerBytes));
     }
 
     /// <summary>The digits of a number as a bulk string: an argument of a command.</summary>
@@ -391,6 +391,34 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
         Unsafe.Add(ref line, at) = (byte)('0' + number);
         Unsafe.WriteUnaligned(ref Unsafe.Add(ref line, at + 1), LineEnd);
         return at + 1 + sizeof(ushort);
+    }
+
+    /// <summary>Most members and fields are so short that two words which overlap copy them faster than a call.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static void Copy(ReadOnlySpan<byte> source, ref byte target)
+    {
+        if (source.Length is < sizeof(uint) or > 2 * sizeof(ulong))
+        {
+            source.CopyTo(MemoryMarshal.CreateSpan(ref target, source.Length));
+        }
+        else if (source.Length >= sizeof(ulong))
+        {
+            CopyEnds<ulong>(source, ref target);
+        }
+        else
+        {
+            CopyEnds<uint>(source, ref target);
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static void CopyEnds<TWord>(ReadOnlySpan<byte> source, ref byte target)
+        where TWord : unmanaged
+    {
+        ref var start = ref MemoryMarshal.GetReference(source);
+        var last = source.Length - Unsafe.SizeOf<TWord>();
+        Unsafe.WriteUnaligned(ref target, Unsafe.ReadUnaligned<TWord>(ref start));
+        Unsafe.WriteUnaligned(ref Unsafe.Add(ref target, last), Unsafe.ReadUnaligned<TWord>(ref Unsafe.Add(ref start, last)));
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]

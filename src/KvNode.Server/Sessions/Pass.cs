@@ -178,11 +178,11 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     }
 
     /// <inheritdoc cref="ReadAhead.Fetch"/>
-    public void FetchAhead(scoped CommandArgs args, StoreReadView view)
+    public void FetchAhead(CommandSpec spec, scoped CommandArgs args, StoreReadView view)
     {
-        if (Commands >= _fetchedUntil)
+        if (Commands >= _fetchedUntil && spec.Keys.First > 0)
         {
-            _fetchedUntil = Commands + 1 + ReadAhead.Fetch(args, Following, view);
+            _fetchedUntil = Commands + 1 + ReadAhead.Fetch(args, Following, view, keyAt: spec.Keys.First);
         }
     }
 

@@ -14,7 +14,7 @@ internal static class PassReads
 {
     public static Turn Read(ref Pass pass, ReadCommand command, CommandArgs args)
     {
-        if (command.Cost.Work is { } work)
+        if (command.Cost.Work is { } work && !(command.Cost.EndsIfLong && CanUseView(ref pass)))
         {
             if (command.RunsScript && PassTrials.TryReadScript(ref pass, command, args))
             {
@@ -67,7 +67,7 @@ internal static class PassReads
         }
 
         var view = pass.View();
-        pass.FetchAhead(args, view);
+        pass.FetchAhead(command, args, view);
         var read = new PromptRead(pass.Services.Executor, command, args);
         switch (ReadAttempt.Run(ref read, view, pass.Reply, pass.Session.Reader).Outcome)
         {

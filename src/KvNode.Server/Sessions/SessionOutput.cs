@@ -209,7 +209,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
                 bytes.CopyTo(writer.GetSpan(bytes.Length));
                 writer.Advance(bytes.Length);
             }
-            else if (bytes.Length >= Limits.SocketSendBytesMax && writer is IDirectOutput direct)
+            else if (bytes.Length >= (waits ? Limits.SocketSendBytesMax : Limits.SocketSendBytesMin) && writer is IDirectOutput direct)
             {
                 writer.Write(bytes[direct.SendDirectly(bytes)..]);
             }

@@ -25,6 +25,21 @@ public sealed class RespWriterTests
         Check(reply => reply.Raw("+x\r\n"u8), "+x\r\n", "+x\r\n");
     }
 
+    [Fact]
+    public void AShortStringOfAnyLengthKeepsEachByte()
+    {
+        const string Letters = "abcdefghijklmnopqrstuvwxyz";
+        using var reply = new RespWriter();
+        var expected = new StringBuilder();
+        for (var length = 0; length <= Letters.Length; length++)
+        {
+            reply.Bulk(Encoding.ASCII.GetBytes(Letters[^length..]));
+            _ = expected.Append('$').Append(length).Append("\r\n").Append(Letters[^length..]).Append("\r\n");
+        }
+
+        Assert.Equal(expected.ToString(), Encoding.ASCII.GetString(reply.Written));
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(9)]

@@ -10,6 +10,10 @@ internal readonly struct CostRules()
     /// of its keys' values and of its reply show it.</summary>
     public CommandWork? Work { get; init; }
 
+    /// <summary>A read whose estimate would walk the same items as the read itself. On a socket loop it ends by itself when it turns out long, by the
+    /// limits of its reply or by a <see cref="LongWalkException"/>. So only its other ways ask for the <see cref="Work"/>.</summary>
+    public bool EndsIfLong { get; init; }
+
     /// <summary>Instead of <see cref="Work"/>, for a write that only an option makes long. Calls without the option need no estimate.</summary>
     public OptionWork? OptionWork { get; init; }
 

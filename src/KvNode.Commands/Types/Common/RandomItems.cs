@@ -113,6 +113,11 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         }
 
         var items = cx.Db.ItemsOf(cx.Args[1]);
+        if (hasValues && !order.IsSmall)
+        {
+            FetchValues(drawn);
+        }
+
         MemberReply.WriteHeader(reply, drawn.Count, hasValues);
         for (var i = 0; i < drawn.Count; i++)
         {
@@ -182,6 +187,18 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
 
     /// <summary>The ascending ranks of the items that <see cref="Draw"/> finds, if several different ones are wanted.</summary>
     public IEnumerable<long> RanksOf(long wanted, ulong seed) => DifferentRanks(order.Count, wanted, new SeededRandom(seed).Next());
+
+    /// <summary>Lets the cache misses of the first lookups overlap.</summary>
+    private void FetchValues(MemberList drawn)
+    {
+        Span<ulong> hashes = stackalloc ulong[Math.Min(drawn.Count, GatheredMax)];
+        for (var i = 0; i < hashes.Length; i++)
+        {
+            hashes[i] = order.HashOf(drawn[i]);
+        }
+
+        order.Fetch(hashes);
+    }
 
     /// <summary>Redis draws nothing if all members are wanted. It lists a sorted set from the greatest score down.</summary>
     private bool TryAnswerAllInOrder(in ReadContext cx, ValueWriter? writeValue)

@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using System.Runtime.CompilerServices;
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Replies;
@@ -24,8 +25,14 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
 
     private const int DefaultCount = 10;
 
+    // A writer that has got no more bytes still has its first buffer.
+    private const int SpareBytesMax = 3 * 1024;
+
+    [ThreadStatic]
+    private static RespWriter? t_spare;
+
     // RESP2, because a scan answers a score as a bulk string in RESP3 too.
-    private readonly RespWriter _found = new();
+    private readonly RespWriter _found = TakeWriter();
     private ulong _cursor;
     private byte[] _start = [];
     private byte[]? _end;
@@ -140,15 +147,13 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
     public void SetSize(long names) => _progress = NeedsSize ? _progress.WithSize(names) : _progress;
 
     /// <summary>True if this call still looks at a key or field. If not, the next call begins with it.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryVisit(ReadOnlySpan<byte> name)
     {
-        var extra = _progress.ExtraNames;
-        var isFull = _visited - extra >= _count || _visitedBytes >= StretchBytes + (extra * VisitBytes) || _found.Length >= DrainBytes + (extra * VisitBytes);
-        if (isFull && !_takesAll)
+        // The extra names of an overdue scan only raise these limits.
+        var mayBeFull = _visited >= _count || _visitedBytes >= StretchBytes || _found.Length >= DrainBytes;
+        if (mayBeFull && TryEndAt(name))
         {
-            // Deleted names count as far as they have kept the call from reaching its COUNT.
-            var progress = _progress with { Visited = _progress.Visited + Math.Min(_steps - extra, _count) + extra };
-            _next = cursors.Remember(_cursor, PositionOf(name), level >= ClusterLevel.Fourth ? progress : null);
             return false;
         }
 
@@ -201,7 +206,39 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
         reply.Raw(_found.Written);
     }
 
-    public void Dispose() => _found.Dispose();
+    public void Dispose()
+    {
+        if (_found.Length > SpareBytesMax)
+        {
+            _found.Dispose();
+        }
+
+        _found.Reset();
+        t_spare = _found;
+    }
+
+    private static RespWriter TakeWriter()
+    {
+        var writer = t_spare ?? new RespWriter();
+        t_spare = null;
+        return writer;
+    }
+
+    /// <summary>Gives out the cursor of the next call, if this one is full.</summary>
+    private bool TryEndAt(ReadOnlySpan<byte> name)
+    {
+        var extra = _progress.ExtraNames;
+        var isFull = _visited - extra >= _count || _visitedBytes >= StretchBytes + (extra * VisitBytes) || _found.Length >= DrainBytes + (extra * VisitBytes);
+        if (!isFull || _takesAll)
+        {
+            return false;
+        }
+
+        // Deleted names count as far as they have kept the call from reaching its COUNT.
+        var progress = _progress with { Visited = _progress.Visited + Math.Min(_steps - extra, _count) + extra };
+        _next = cursors.Remember(_cursor, PositionOf(name), level >= ClusterLevel.Fourth ? progress : null);
+        return true;
+    }
 
     /// <summary>The start of the next call. Of a name that is longer than a key, a beginning that comes after the last name is enough.</summary>
     private ReadOnlySpan<byte> PositionOf(ReadOnlySpan<byte> name)

@@ -27,7 +27,7 @@ internal static class ListCommands
         {
             Syntax = "key start stop",
             Complexity = "O(N) where N is the number of elements returned.",
-            Cost = new() { LeavesItems = true, Work = ListCost.OfRange },
+            Cost = new() { LeavesItems = true, EndsIfLong = true, Work = ListCost.OfRange },
         },
         Read("LINDEX", 3, "key index", "Returns the element at an index.", CommandFlags.None, KeyAccess.ReadOnly | KeyAccess.Access, Index),
         new WriteCommand("LSET", 4, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "list", "Replaces the element at an index.", Set)

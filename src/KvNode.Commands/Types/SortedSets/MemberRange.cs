@@ -121,7 +121,7 @@ internal ref struct MemberRange
     /// <summary>The work of a read that passes members before it returns the first one.</summary>
     public static long EstimatePassed(CommandArgs args, KeyspaceView db, RangeForm form)
     {
-        if (!Read(args, form, out var range).IsEmpty || range is { Kind: RangeKind.Rank, First: >= 0 and <= ItemOrder.FewItems })
+        if (!Read(args, form, out var range).IsEmpty || range is { Kind: RangeKind.Rank, First: >= 0 and <= ItemOrder.FewItems } or { Kind: RangeKind.Score, Offset: 0 })
         {
             return 0;
         }

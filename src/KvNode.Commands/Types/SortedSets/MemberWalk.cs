@@ -1,4 +1,5 @@
 using KvNode.Commands.Types.Common;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;
 
@@ -8,6 +9,9 @@ internal ref struct MemberWalk
     private readonly MemberRange _range;
     private readonly ScoreCursor _members;
     private long _left = long.MaxValue;
+
+    // The walk may pass so many more members before its first one.
+    private long _passesLeft;
 
     // By names: the walk has met the first member of the range, or the first one behind it.
     private bool _isInside;
@@ -23,6 +27,7 @@ internal ref struct MemberWalk
             return;
         }
 
+        _passesLeft = set.PassedMax;
         _members = range.IsEmpty ? default
             : range.Kind == RangeKind.Score ? set.Scan(range.Scores, range.IsReverse)
             : OpenByName(set, range);
@@ -30,7 +35,7 @@ internal ref struct MemberWalk
         {
             for (var offset = range.Offset; offset > 0 && MoveNext(); offset--)
             {
-                // They are passed.
+                Pass();
             }
         }
         catch
@@ -71,11 +76,20 @@ internal ref struct MemberWalk
             : set.Scan(ScoreRange.All, range.IsReverse);
     }
 
+    private void Pass()
+    {
+        if (--_passesLeft < 0)
+        {
+            throw new LongWalkException("a range passes many members before its first one");
+        }
+    }
+
     private bool IsInNames()
     {
         var isReverse = _range.IsReverse;
         while (!_isInside && !(isReverse ? _range.Greatest.IsAbove(Member) : _range.Least.IsBelow(Member)))
         {
+            Pass();
             if (!_members.MoveNext())
             {
                 return false;

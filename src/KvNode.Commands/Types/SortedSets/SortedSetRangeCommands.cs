@@ -59,7 +59,14 @@ internal static class SortedSetRangeCommands
             Syntax = syntax,
             Complexity = Cost,
             Since = since,
-            Cost = new() { LeavesItems = true, Work = (args, db) => MemberRange.EstimatePassed(args, db, form) },
+            Cost = new()
+            {
+                LeavesItems = true,
+
+                // A range by rank may have to count the set, and nothing interrupts that.
+                EndsIfLong = form.Kind is RangeKind.Score or RangeKind.Name,
+                Work = (args, db) => MemberRange.EstimatePassed(args, db, form),
+            },
             ReplyWork = (args, db) => MemberRange.EstimateMembers(args, db, form),
             Long = (ref cx) => Begin(ref cx, form),
         };

@@ -122,6 +122,9 @@ internal ref struct SortedSetValue : IMemberValue
         }));
     }
 
+    /// <summary>On a thread that others wait for, a walk passes only so many members that it does not return.</summary>
+    public readonly long PassedMax => _items.View.IsPrompt ? _items.View.DeletedItemsMax : long.MaxValue;
+
     /// <summary>A question about ranks needs no walk over a large part of the set.</summary>
     public readonly bool IsRankQuick => Order.IsQuick;
 

@@ -109,7 +109,7 @@ internal static class StreamCommands
             Syntax = syntax,
             Complexity = "O(N) with N being the number of elements being returned.",
             Since = "5.0.0",
-            Cost = new() { LeavesItems = true, Work = (args, db) => EstimateRange(args, db, isReverse) },
+            Cost = new() { LeavesItems = true, EndsIfLong = true, Work = (args, db) => EstimateRange(args, db, isReverse) },
         };
 
     private static void Add(ref WriteContext cx)

@@ -20,7 +20,7 @@ internal static class StreamReadCommands
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyRules = new() { StreamsWordFrom = 1 },
-            Cost = new() { LeavesItems = true, Work = static (args, db) => EstimateRead(args, db, ClusterLevel.OfThisProgram) },
+            Cost = new() { LeavesItems = true, EndsIfLong = true, Work = static (args, db) => EstimateRead(args, db, ClusterLevel.OfThisProgram) },
             Level1 = new() { Work = static (args, db) => EstimateRead(args, db, ClusterLevel.First) },
             Long = Begin,
             Wait = StreamWaits.Reads,

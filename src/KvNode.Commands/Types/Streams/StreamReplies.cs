@@ -33,6 +33,11 @@ internal static class StreamReplies
         var written = 0L;
         for (; written < most && entries.MoveNext(); written++)
         {
+            if (written == reply.ItemsMax)
+            {
+                throw new ReplyTooLargeException(reply.ItemsMax);
+            }
+
             WriteEntry(reply, entries.Id, entries.Value);
         }
 

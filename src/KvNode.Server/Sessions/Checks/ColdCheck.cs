@@ -49,7 +49,7 @@ internal sealed class ColdCheck : RareCheck, IWait
         }
 
         var view = pass.Estimates();
-        pass.FetchAhead(args, view);
+        pass.FetchAhead(spec, args, view);
         return gate.Poll(spec, args, pass.Following, view);
     }
 

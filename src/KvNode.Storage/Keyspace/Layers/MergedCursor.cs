@@ -27,7 +27,7 @@ internal sealed class MergedCursor(
     private const int EdgeBytesMax = Layout.ItemPrefixBytes + sizeof(double);
 
     // Most walks end early, so a run verifies only so many records more than the walk has taken from runs before.
-    private const int FirstRunRecords = 5;
+    private const int FirstRunRecords = 10;
     private const int RunRecordsMax = 64;
 
     // Each may be null: the layer has nothing to show.

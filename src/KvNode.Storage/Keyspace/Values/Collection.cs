@@ -490,10 +490,17 @@ public ref struct Collection
     public readonly ListedMembers ListMembers(bool withValues)
     {
         var listed = ListedMembers.Rent();
-        using var members = Scan(_view, _id, _inline, Member, default);
-        while (members.MoveNext())
+        if (_inline.IsPresent && _inline.Layout.Packing is ItemPacking.ByName or ItemPacking.Timed)
         {
-            listed.Append(members.Name, withValues ? members.Value : default);
+            listed.Load(_inline.Entries, _inline.Count, Meter);
+        }
+        else
+        {
+            using var members = Scan(_view, _id, _inline, Member, default);
+            while (members.MoveNext())
+            {
+                listed.Append(members.Name, withValues ? members.Value : default);
+            }
         }
 
         listed.Arrange(Order);

@@ -28,9 +28,17 @@ internal sealed class InlineCursor
     /// <summary>Valid until the next call on this cursor.</summary>
     public ReadOnlySpan<byte> Name => _showsKinds ? NameWithKind() : NameAt(_at);
 
-    public ReadOnlySpan<byte> Value => _at < _derivedFrom ? _entries[_at].Value(Bytes) : default;
+    public ReadOnlySpan<byte> Value
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _at < _derivedFrom ? _entries[_at].Value(Bytes) : default;
+    }
 
-    private ReadOnlySpan<byte> Bytes => _isCopied ? _copy : _items.Bytes;
+    private ReadOnlySpan<byte> Bytes
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _isCopied ? _copy : _items.Bytes;
+    }
 
     /// <summary>Begins a walk over the items of a kind.</summary>
     public void Open(in InlineItems items, byte kind, scoped in KeyRange names)

@@ -66,9 +66,9 @@ internal struct InlineItems
 
     public readonly InlineTimes Times => new(Bytes[TimesAt..]);
 
-    private readonly int TimesAt => HasTimes ? _length - (Count * InlineTimes.Bytes) : _length;
+    public readonly ReadOnlySpan<byte> Entries => Bytes[..TimesAt];
 
-    private readonly ReadOnlySpan<byte> Entries => Bytes[..TimesAt];
+    private readonly int TimesAt => HasTimes ? _length - (Count * InlineTimes.Bytes) : _length;
 
     private readonly InlineIndex? Index => _index is { } index && index.Version == _indexVersion ? index : null;
 

@@ -120,7 +120,7 @@ public sealed class ItemCursor : IDisposable
     {
         if (_records is null)
         {
-            return MoveNextInMemory();
+            return _listed is null ? MoveNextInMemory() : ++_place < _listed.Count;
         }
 
         if (_times is not null || !_records.TryStepInRun())
@@ -160,7 +160,7 @@ public sealed class ItemCursor : IDisposable
             return MoveNext();
         }
 
-        var isKnown = _records.Step();
+        var isKnown = _records.TryStepInRun() || _records.Step();
         if (isKnown && IsLive)
         {
             Charge();
@@ -221,7 +221,7 @@ public sealed class ItemCursor : IDisposable
     {
         if (_inline is null)
         {
-            return _pieces is null ? _listed is not null && ++_place < _listed.Count : MoveInPieces(_pieces);
+            return _pieces is not null && MoveInPieces(_pieces);
         }
 
         while (_inline.MoveNext())

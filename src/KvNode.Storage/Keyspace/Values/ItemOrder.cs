@@ -79,6 +79,12 @@ public readonly struct ItemOrder
         return !Collection.TryGet(_view, _id, _inline, ItemTimes.ByMember, member.Name, out var time) || ItemTimes.ReadNumber(time) > _view.ClockMs;
     }
 
+    /// <summary>Names a member to <see cref="Fetch"/>.</summary>
+    public ulong HashOf(scoped ReadOnlySpan<byte> member) => KeyHash.Of(Tables.Items, _view.NameItem(_id, Collection.Member, member));
+
+    /// <inheritdoc cref="LayerStack.FetchItems"/>
+    public void Fetch(scoped ReadOnlySpan<ulong> hashes) => Layers.FetchItems(hashes);
+
     /// <summary>The ranks leave so many due members out, so the counts of stretches are of no use. Only <see cref="Visit"/> may be asked.</summary>
     internal long DueMembers { get; init; }
 

@@ -56,7 +56,7 @@ public sealed class KeyCursor : IDisposable
             return MoveNext();
         }
 
-        var isKnown = _records.Step();
+        var isKnown = _records.TryStepInRun() || _records.Step();
         _view.KeysWalked += isKnown ? 1 : 0;
         _view.Meter.Visit(0);
         return isKnown;

@@ -3,6 +3,7 @@ using System.Buffers.Text;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using InlineEntry = KvNode.Storage.InlineItems.InlineEntry;
 
 namespace KvNode.Storage;
 
@@ -58,7 +59,7 @@ public sealed class ListedMembers : IDisposable
     public ReadOnlySpan<byte> ValueAt(int place)
     {
         var member = _members[_places[place]];
-        return _bytes.AsSpan(member.At + member.NameBytes, member.ValueBytes);
+        return _bytes.AsSpan(member.At - member.ValueBytes, member.ValueBytes);
     }
 
     /// <returns>0: the member has no time.</returns>
@@ -211,6 +212,27 @@ public sealed class ListedMembers : IDisposable
         s_spare = this;
     }
 
+    /// <summary>Fills an empty list with the entries of a head, by one copy, and charges what a walk over them does. <see cref="Arrange"/> must follow.</summary>
+    /// <param name="entries">In the order of their names.</param>
+    internal void Load(ReadOnlySpan<byte> entries, int count, WorkMeter meter)
+    {
+        _ = Extend(entries.Length);
+        entries.CopyTo(_bytes);
+        CollectionsMarshal.SetCount(_members, count);
+        CollectionsMarshal.SetCount(_places, count);
+        var members = CollectionsMarshal.AsSpan(_members);
+        var entry = default(InlineEntry);
+        for (var rank = 0; rank < members.Length; rank++)
+        {
+            entry = InlineEntry.Read(entries, entry.End);
+            members[rank] = new Member(entry.NameAt, entry.End - entry.NameAt, entry.NameAt - entry.ValueAt);
+            if (meter.IsOn)
+            {
+                meter.Visit(entry.End - entry.ValueAt);
+            }
+        }
+    }
+
     /// <summary>Frees the bytes of removed members once they are a third of all. A list that lives long would otherwise grow without end.</summary>
     internal void Compact()
     {
@@ -224,7 +246,7 @@ public sealed class ListedMembers : IDisposable
         _usedBytes = 0;
         foreach (ref var member in CollectionsMarshal.AsSpan(_members))
         {
-            member = Copy(before.AsSpan(member.At, member.NameBytes), before.AsSpan(member.At + member.NameBytes, member.ValueBytes));
+            member = Copy(before.AsSpan(member.At, member.NameBytes), before.AsSpan(member.At - member.ValueBytes, member.ValueBytes));
         }
 
         ArrayPool<byte>.Shared.Return(before);
@@ -241,20 +263,28 @@ public sealed class ListedMembers : IDisposable
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private Member Copy(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
+        var at = Extend(checked(value.Length + name.Length));
+        if (!value.IsEmpty)
+        {
+            value.CopyTo(_bytes.AsSpan(at));
+        }
+
+        name.CopyTo(_bytes.AsSpan(at + value.Length));
+        return new Member(at + value.Length, name.Length, value.Length);
+    }
+
+    /// <returns>The offset of the new bytes.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private int Extend(int bytes)
+    {
         var at = _usedBytes;
-        _usedBytes = checked(at + name.Length + value.Length);
+        _usedBytes = checked(at + bytes);
         if (_usedBytes > _bytes.Length)
         {
             Array.Resize(ref _bytes, (int)Math.Clamp(2L * _bytes.Length, _usedBytes, Array.MaxLength));
         }
 
-        name.CopyTo(_bytes.AsSpan(at));
-        if (!value.IsEmpty)
-        {
-            value.CopyTo(_bytes.AsSpan(at + name.Length));
-        }
-
-        return new Member(at, name.Length, value.Length);
+        return at;
     }
 
     /// <summary>Integers of one sign and one length ascend in byte order, and negative ones descend. So it counts the lengths, and parses no number.</summary>
@@ -339,5 +369,6 @@ public sealed class ListedMembers : IDisposable
         CollectionsMarshal.AsSpan(_sortKeys).Sort(CollectionsMarshal.AsSpan(_places)[..count]);
     }
 
+    /// <param name="At">The offset of the name. The value stands before it, as in an inline head.</param>
     private readonly record struct Member(int At, int NameBytes, int ValueBytes);
 }

@@ -32,12 +32,16 @@ internal readonly record struct GeoCell(uint Row, uint Column, int Steps)
         }
     }
 
+    /// <summary>The part of the map's side that a cell takes. It is a power of two, so a product with it has the bits of a division.</summary>
+    private double Share => (1L << (StepsMax - Steps)) * (1.0 / (1L << StepsMax));
+
     public static GeoCell Of(GeoPoint point, int steps = StepsMax) => Of(point, steps, GeoPoint.LatitudeMax);
 
     /// <summary>The middle of the cell that a score stands for.</summary>
     public static GeoPoint PointOf(double score)
     {
-        var number = (ulong)score;
+        // Only the signed conversion is one instruction.
+        var number = score is >= 0 and < long.MaxValue ? (ulong)double.ConvertToIntegerNative<long>(score) : (ulong)score;
         var cell = new GeoCell(Gather(number), Gather(number >> 1), StepsMax);
         return new GeoPoint(
             Math.Clamp((cell.West + cell.East) / 2, -GeoPoint.LongitudeMax, GeoPoint.LongitudeMax),
@@ -76,10 +80,10 @@ internal readonly record struct GeoCell(uint Row, uint Column, int Steps)
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private double Latitude(uint row) => -GeoPoint.LatitudeMax + (row * 1.0 / (1L << Steps) * (2 * GeoPoint.LatitudeMax));
+    private double Latitude(uint row) => -GeoPoint.LatitudeMax + (row * Share * (2 * GeoPoint.LatitudeMax));
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private double Longitude(uint column) => -GeoPoint.LongitudeMax + (column * 1.0 / (1L << Steps) * (2 * GeoPoint.LongitudeMax));
+    private double Longitude(uint column) => -GeoPoint.LongitudeMax + (column * Share * (2 * GeoPoint.LongitudeMax));
 
     /// <summary>Puts a zero bit behind each bit.</summary>
     private static ulong Spread(uint bits)

@@ -19,6 +19,9 @@ internal readonly record struct GeoPoint(double Longitude, double Latitude)
     // An estimated distance is right to so many meters. It is worst between opposite points of the globe, at less than one.
     private const double EstimateError = 10;
 
+    // Below this angle, which stands for 25 km, two terms of a series are about as exact as the C library. The estimate needs that between opposite points.
+    private const double SmallAngle = 0.002;
+
     public bool IsOnMap => Math.Abs(Longitude) <= LongitudeMax && Math.Abs(Latitude) <= LatitudeMax;
 
     /// <summary>The angle of a distance on the earth's surface, in degrees.</summary>
@@ -67,14 +70,18 @@ internal readonly record struct GeoPoint(double Longitude, double Latitude)
             return false;
         }
 
-        var u = Math.Sin((other.Latitude - Latitude) * Radian / 2);
-        var v = Math.Sin((other.Longitude - Longitude) * Radian / 2);
-        var estimate = 2 * EarthRadius * Math.Asin(Math.Sqrt((u * u) + (Math.Cos(Latitude * Radian) * Math.Cos(other.Latitude * Radian) * v * v)));
+        var u = EstimateSine((other.Latitude - Latitude) * Radian / 2);
+        var v = EstimateSine((other.Longitude - Longitude) * Radian / 2);
+        var estimate = 2 * EarthRadius * EstimateArcSine(Math.Sqrt((u * u) + (Math.Cos(Latitude * Radian) * Math.Cos(other.Latitude * Radian) * v * v)));
 
         // The formula gives no number for some points that lie opposite each other.
         var isSure = Math.Abs(estimate - meters) > EstimateError && estimate < DistanceMax - EstimateError;
         return (isSure ? estimate : DistanceTo(other)) <= meters;
     }
+
+    private static double EstimateSine(double x) => Math.Abs(x) < SmallAngle ? x - (x * x * x * (1.0 / 6)) : Math.Sin(x);
+
+    private static double EstimateArcSine(double x) => x < SmallAngle ? x + (x * x * x * (1.0 / 6)) : Math.Asin(x);
 
     private static double DistanceOf(double u, double v, double cosines) =>
         2 * EarthRadius * PortableMath.Asin(Math.Sqrt((u * u) + (cosines * v * v)));

@@ -82,10 +82,13 @@ internal readonly record struct BitRange(long First, long Last)
     private static long Count(ReadOnlySpan<byte> bytes)
     {
         const int BlockBytes = 8 * 16;
+        const int PageBytes = 4096;
         Vector128<ulong> ones = default, twos = default, fours = default;
         var eights = 0L;
         for (; bytes.Length >= BlockBytes; bytes = bytes[BlockBytes..])
         {
+            // The next chunk mostly has the next page, and the processor does not fetch beyond a page by itself.
+            CacheLine.Prefetch(bytes[..BlockBytes], ahead: PageBytes);
             var block = MemoryMarshal.Cast<byte, Vector128<ulong>>(bytes[..BlockBytes]);
             var front = Add(ref twos, Add(ref ones, block[0], block[1]), Add(ref ones, block[2], block[3]));
             var back = Add(ref twos, Add(ref ones, block[4], block[5]), Add(ref ones, block[6], block[7]));

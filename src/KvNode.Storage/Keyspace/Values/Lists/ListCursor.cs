@@ -77,6 +77,7 @@ internal sealed class ListCursor : IDisposable
         return new ListCursor(ListReader.Of(view.Layers, stored), position, first, count - first, descending: false);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool MoveNext()
     {
         if (_leftInLeaf == 0 && !TryOpenLeaf())
