@@ -293,8 +293,11 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
 
     private async ValueTask FindScriptsAsync(PendingCommand command)
     {
-        await front.Channels.WaitAsync(ScriptCopies.SpreadAsync(front.Fronts, command));
-        await _node.RunAsync(command);
+        if (!await ScriptCopies.TryAnswerAsync(front, command))
+        {
+            await front.Channels.WaitAsync(ScriptCopies.SpreadAsync(front.Fronts, command));
+            await _node.RunAsync(command);
+        }
     }
 
     /// <summary>A command with keys that cannot join a pipeline: it blocks, follows CLIENT CACHING, or has several slots.</summary>

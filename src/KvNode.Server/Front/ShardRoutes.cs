@@ -50,12 +50,13 @@ internal sealed class ShardRoutes
     /// <summary>The shards that seem to have these slots.</summary>
     public ulong[] OwnersOf(SlotSet slots)
     {
-        var hashed = slots.Count > 1 ? Current.HashedOwners : [OwnerOf(slots.Ranges.First().First)];
+        var hashed = slots.Count > 1 ? Current.HashedOwners : [OwnerOf(slots.First)];
         return slots.HasAnchor ? [.. hashed.Union([OwnerOf(ClusterSlots.Anchor)])] : hashed;
     }
 
     /// <summary>A slot among these that no shard has; null: there is none.</summary>
-    public int? FindOwnerless(SlotSet slots) => Current.Ownerless.Intersect(slots) is { IsEmpty: false } ownerless ? ownerless.Ranges.First().First : null;
+    public int? FindOwnerless(SlotSet slots) =>
+        Current.Ownerless is { IsEmpty: false } all && all.Intersect(slots) is { IsEmpty: false } ownerless ? ownerless.First : null;
 
     /// <summary>Takes the hint of a <c>-MOVED slot address</c>. It holds until this node's slot table changes.</summary>
     /// <returns>The member that it names; null: this node does not know it yet, or it is of the own shard.</returns>

@@ -46,6 +46,8 @@ public sealed class FrontScriptTests
         front.Expect($"EVALSHA {names[0]} 1 a; EVALSHA {names[0]} 1 c; EVALSHA {names[0]} 1 a", ":1 :1 :2");
         front.Expect($"MULTI; INCR a; EVALSHA {names[1]} 1 a; EXEC", "+OK +QUEUED +QUEUED [:3, :4]");
         front.Expect($"SCRIPT EXISTS {names[2]} {new string('0', 40)}", "[:1, :0]");
+        Assert.All(Enumerable.Range(0, 3), shard => _shards.Data(shard).Expect($"SCRIPT EXISTS {names[2]}", "[:1]"));
+        front.Expect($"SCRIPT EXISTS {new string('0', 40)} {names[2]}", "[:0, :1]");
 
         // A later write of the pipeline may have run, and then the script must not.
         front.ExpectMatch($"EVALSHA {names[3]} 1 a; INCR a", "^(:5 :6|-NOSCRIPT .* :5)$");

@@ -47,7 +47,17 @@ internal sealed class SlotSet : IEquatable<SlotSet>
     public bool IsEmpty => Count == 0 && !HasAnchor;
 
     /// <summary>The set's one slot, which may be the anchor slot; null if it has none, or several.</summary>
-    public int? Only => (Count, HasAnchor) is (1, false) or (0, true) ? Ranges.First().First : null;
+    public int? Only => (Count, HasAnchor) is (1, false) or (0, true) ? First : null;
+
+    /// <summary>The least slot of a set that is not empty.</summary>
+    public int First
+    {
+        get
+        {
+            var word = _bits.AsSpan().IndexOfAnyExcept(0UL);
+            return (word * 64) + BitOperations.TrailingZeroCount(_bits[word]);
+        }
+    }
 
     /// <summary>In ascending order, and as long as possible. The anchor slot is a range by itself.</summary>
     public IEnumerable<SlotRange> Ranges
@@ -146,6 +156,28 @@ internal sealed class SlotSet : IEquatable<SlotSet>
     public bool Overlaps(SlotSet other) => !Intersect(other).IsEmpty;
 
     public bool IsSubsetOf(SlotSet other) => Except(other).IsEmpty;
+
+    /// <summary>Each of its slots is in exactly one of the parts. They may have further slots.</summary>
+    public bool IsCoveredOnceBy(ReadOnlySpan<SlotSet> parts)
+    {
+        for (var word = 0; word < Words; word++)
+        {
+            var once = 0UL;
+            var twice = 0UL;
+            foreach (var part in parts)
+            {
+                twice |= once & part._bits[word];
+                once |= part._bits[word];
+            }
+
+            if ((_bits[word] & (twice | ~once)) != 0)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
 
     public bool Equals(SlotSet? other) => other is not null && _bits.AsSpan().SequenceEqual(other._bits);
 

@@ -59,7 +59,12 @@ internal sealed class SpreadRule : IEquatable<SpreadRule>
             return SlotSet.Anchor;
         }
 
-        var hashed = ClusterSlots.OfPrefix(prefix) is { } only ? SlotSet.Of(only, only) : SlotSet.All;
+        if (ClusterSlots.OfPrefix(prefix) is not { } only)
+        {
+            return _prefixes.Cover(prefix) ? SlotSet.All : SlotSet.AllWithAnchor;
+        }
+
+        var hashed = SlotSet.Of(only, only);
         return _prefixes.Cover(prefix) ? hashed : hashed.Union(SlotSet.Anchor);
     }
 

@@ -1,4 +1,6 @@
+using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
@@ -17,10 +19,7 @@ internal sealed class ReadProbes : IChangedKeys
     private readonly Lock _lock = new();
     private readonly HashSet<ReadProbe> _all = [];
     private readonly List<RangeProbe> _ranges = [];
-
-    // A client can compute the hashes, so they are mixed with this process's seed.
-    private readonly Dictionary<ulong, List<KeyProbe>> _byKey = new(EqualityComparer<ulong>.Create(
-        static (left, right) => left == right, static hash => HashCode.Combine((uint)hash, (uint)(hash >> 32))));
+    private readonly Dictionary<ulong, ProbesOfKey> _byKey = [];
 
     public bool IsEmpty
     {
@@ -43,7 +42,7 @@ internal sealed class ReadProbes : IChangedKeys
 
         foreach (var hash in ((KeyProbe)probe).Hashes)
         {
-            (CollectionsMarshal.GetValueRefOrAddDefault(_byKey, hash, out _) ??= []).Add((KeyProbe)probe);
+            CollectionsMarshal.GetValueRefOrAddDefault(_byKey, hash, out _).Add((KeyProbe)probe);
         }
     }
 
@@ -64,11 +63,10 @@ internal sealed class ReadProbes : IChangedKeys
 
         foreach (var hash in ((KeyProbe)probe).Hashes)
         {
-            var probes = _byKey[hash];
-            _ = probes.Remove((KeyProbe)probe);
-            if (probes.Count == 0)
+            // Nearly all keys have one probe, so one search mostly does. A probe may name a key twice.
+            if (_byKey.Remove(hash, out var probes) && probes.Without((KeyProbe)probe) is { } rest)
             {
-                _ = _byKey.Remove(hash);
+                _byKey.Add(hash, rest);
             }
         }
     }
@@ -83,7 +81,7 @@ internal sealed class ReadProbes : IChangedKeys
         using var locked = _lock.EnterScope();
         if (_byKey.Count > 0 && _byKey.TryGetValue(KeyProbe.HashOf(key), out var probes))
         {
-            probes.ForEach(static probe => probe.NoteAnyChange());
+            probes.NoteAnyChange();
         }
 
         foreach (var range in _ranges)
@@ -143,6 +141,48 @@ internal sealed class ReadProbes : IChangedKeys
             range.EndEntry(view);
         }
     }
+
+    /// <summary>The probes of one key. Only a second one takes a list.</summary>
+    private struct ProbesOfKey
+    {
+        private KeyProbe? _newest;
+        private List<KeyProbe>? _earlier;
+
+        /// <summary>A probe adds all its keys in a row, so it is the newest if it names this key again.</summary>
+        public void Add(KeyProbe probe)
+        {
+            if (_newest is not null && _newest != probe)
+            {
+                (_earlier ??= []).Add(_newest);
+            }
+
+            _newest = probe;
+        }
+
+        /// <returns>Null: no probe is left.</returns>
+        public readonly ProbesOfKey? Without(KeyProbe probe)
+        {
+            if (_newest != probe)
+            {
+                _ = _earlier?.Remove(probe);
+                return this;
+            }
+
+            if (_earlier is not [.., var last])
+            {
+                return null;
+            }
+
+            _earlier.RemoveAt(_earlier.Count - 1);
+            return this with { _newest = last };
+        }
+
+        public readonly void NoteAnyChange()
+        {
+            _newest!.NoteAnyChange();
+            _earlier?.ForEach(static probe => probe.NoteAnyChange());
+        }
+    }
 }
 
 /// <summary>One read's part of the <see cref="ReadProbes"/>. Their lock guards it.</summary>
@@ -168,10 +208,13 @@ internal abstract class ReadProbe(SlotTable? table)
 /// <summary>The probe of a read that names its keys. Without keys it looks only at the slots.</summary>
 internal sealed class KeyProbe(SlotTable? table, ulong[] hashes) : ReadProbe(table)
 {
+    // A client must not be able to choose keys whose hashes collide.
+    private static readonly long Seed = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
+
     public ulong[] Hashes => hashes;
 
     /// <summary>One of the keys expires when the state's clock is there.</summary>
     public long EarliestExpiryMs { get; set; } = long.MaxValue;
 
-    public static ulong HashOf(ReadOnlySpan<byte> key) => KeyJournal.HashOf(database: 0, key);
+    public static ulong HashOf(ReadOnlySpan<byte> key) => XxHash3.HashToUInt64(key, Seed);
 }

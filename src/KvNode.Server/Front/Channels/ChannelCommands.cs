@@ -117,7 +117,7 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
     {
         var client = ClientOf(cx);
         var keys = cx.Args[1..];
-        var probe = new KeyProbe(SlotTable.Of(services.Store), [.. keys.Select(static key => KeyProbe.HashOf(key)).Distinct()]);
+        var probe = new KeyProbe(SlotTable.Of(services.Store), Array.ConvertAll(keys, static key => KeyProbe.HashOf(key)));
         client.Channel!.ReplaceProbe(probe);
         await WhenHeardAsync(probe);
         if (keys.Length > 0 && services.Store.HoldsExpiring)

@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using System.Runtime.InteropServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
@@ -27,29 +28,11 @@ internal static class KeySplit
         }
 
         var (first, step) = (spec.Keys.First, spec.Keys.Step);
-        var bySlot = new OrderedDictionary<int, List<int>>();
-        var firstSlots = new Dictionary<ulong, int>();
-        var count = 0;
-        foreach (var at in new KeyPositions(spec, args))
-        {
-            var slot = scope.SlotOf(args[at]);
-            if (shardOf?.Invoke(slot) is { } shard && !firstSlots.TryAdd(shard, slot))
-            {
-                slot = firstSlots[shard];
-            }
-
-            if (!bySlot.TryGetValue(slot, out var keys))
-            {
-                bySlot[slot] = keys = [];
-            }
-
-            keys.Add(count++);
-        }
-
+        var groups = Group(spec, args, scope, shardOf, out var count);
         var parts = new List<SlotPart>();
         var end = first + (count * step);
         using var part = new RespWriter();
-        foreach (var (slot, keys) in bySlot)
+        foreach (var (slot, keys) in groups)
         {
             part.Reset();
             part.ArrayHeader(args.Count - ((count - keys.Count) * step));
@@ -80,17 +63,7 @@ internal static class KeySplit
         }
         else
         {
-            var values = new ReadOnlyMemory<byte>[parts.Sum(static part => part.Keys.Count)];
-            foreach (var (part, ofPart) in parts.Zip(replies))
-            {
-                foreach (var (key, value) in part.Keys.Zip(ElementsOf(ofPart)))
-                {
-                    values[key] = value;
-                }
-            }
-
-            reply.ArrayHeader(values.Length);
-            Array.ForEach(values, value => reply.Raw(value.Span));
+            JoinValues(parts, replies, reply);
         }
     }
 
@@ -101,13 +74,63 @@ internal static class KeySplit
     public static List<ReadOnlyMemory<byte>> ElementsOf(ReadOnlyMemory<byte> array)
     {
         var elements = new List<ReadOnlyMemory<byte>>();
-        for (var rest = array[(array.Span.IndexOf((byte)'\n') + 1)..]; !rest.IsEmpty; rest = rest[elements[^1].Length..])
+        for (var rest = WithoutHeader(array); !rest.IsEmpty; rest = rest[elements[^1].Length..])
         {
             elements.Add(rest[..ReplyReader.LengthOfFirst(rest.Span)]);
         }
 
         return elements;
     }
+
+    /// <returns>For each part the slot of its first key, and the numbers of its keys.</returns>
+    private static List<(int Slot, List<int> Keys)> Group(CommandSpec spec, CommandArgs args, in KeyScope scope, Func<int, ulong?>? shardOf, out int count)
+    {
+        var groups = new List<(int, List<int>)>();
+        var byShard = new Dictionary<ulong, List<int>>();
+        var bySlot = new Dictionary<int, List<int>>();
+        count = 0;
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            var slot = scope.SlotOf(args[at]);
+            ref var keys = ref shardOf?.Invoke(slot) is { } shard
+                ? ref CollectionsMarshal.GetValueRefOrAddDefault(byShard, shard, out _)
+                : ref CollectionsMarshal.GetValueRefOrAddDefault(bySlot, slot, out _);
+            if (keys is null)
+            {
+                keys = [];
+                groups.Add((slot, keys));
+            }
+
+            keys.Add(count++);
+        }
+
+        return groups;
+    }
+
+    /// <summary>Each part has its keys in the client's order, so the next value is always the first that is left of its reply.</summary>
+    private static void JoinValues(SlotPart[] parts, ReadOnlyMemory<byte>[] replies, RespWriter reply)
+    {
+        var partOfKey = new int[parts.Sum(static part => part.Keys.Count)];
+        for (var part = 0; part < parts.Length; part++)
+        {
+            foreach (var key in parts[part].Keys)
+            {
+                partOfKey[key] = part;
+            }
+        }
+
+        var rests = Array.ConvertAll(replies, WithoutHeader);
+        reply.ArrayHeader(partOfKey.Length);
+        foreach (var part in partOfKey)
+        {
+            var rest = rests[part].Span;
+            var bytes = ReplyReader.LengthOfFirst(rest);
+            reply.Raw(rest[..bytes]);
+            rests[part] = rests[part][bytes..];
+        }
+    }
+
+    private static ReadOnlyMemory<byte> WithoutHeader(ReadOnlyMemory<byte> array) => array[(array.Span.IndexOf((byte)'\n') + 1)..];
 
     private static void WriteWords(RespWriter part, CommandArgs args, int first, int end)
     {

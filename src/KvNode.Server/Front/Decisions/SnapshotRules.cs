@@ -11,18 +11,7 @@ internal static class SnapshotRules
 #if PLANTED_BUGS
         needed = PlantedInFront.Is(FrontBug.IgnoresCoverage) ? SlotSet.Empty : needed;
 #endif
-        var left = needed;
-        foreach (var part in parts)
-        {
-            if (!part.Intersect(needed).IsSubsetOf(left))
-            {
-                return false;
-            }
-
-            left = left.Except(part);
-        }
-
-        return left.IsEmpty;
+        return needed.IsCoveredOnceBy([.. parts]);
     }
 
     /// <summary>Below 0: the first key comes before the second in the reply.</summary>

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Front;
 
@@ -15,6 +16,8 @@ internal readonly record struct SnapshotAttempt(bool IsCurrent, byte[]? ShardErr
 /// <summary>Reads named keys of several slots as they were at one moment. <see cref="Execution.ReadProbes"/> says why two rounds prove that.</summary>
 internal sealed class KeySnapshot(Fronts fronts, Exchange exchange)
 {
+    private static readonly byte[] WatchName = ChannelWords.Of(ChannelWords.Watch);
+
     /// <summary>One attempt. The pipeline keeps the replies.</summary>
     /// <param name="reads">Each of the range <see cref="Request.IsPlainRead"/>, and has its shard.</param>
     /// <param name="bytesMax">Longer replies fail the attempt.</param>
@@ -22,11 +25,7 @@ internal sealed class KeySnapshot(Fronts fronts, Exchange exchange)
     {
         using var watches = new Pipeline();
         using var checks = new Pipeline();
-        foreach (var (shard, keys) in KeysByShard(reads, first, end))
-        {
-            _ = watches.AddFor(shard, ChannelWords.Encode(ChannelWords.Watch, [.. keys]));
-            _ = checks.AddFor(shard, ChannelWords.CheckCommand);
-        }
+        AddProbes(reads, first, end, watches, checks);
 
         // No shard may read before all probes have begun. With one shard its own order sees to that.
         await exchange.SendAsync(watches, 0, watches.Count);
@@ -115,24 +114,60 @@ internal sealed class KeySnapshot(Fronts fronts, Exchange exchange)
         return true;
     }
 
-    private Dictionary<ulong, List<byte[]>> KeysByShard(Pipeline reads, int first, int end)
+    /// <summary>Adds one watch and one check for each shard of the reads.</summary>
+    private void AddProbes(Pipeline reads, int first, int end, Pipeline watches, Pipeline checks)
     {
-        var byShard = new Dictionary<ulong, List<byte[]>>();
+        using var watch = new RespWriter();
         for (var i = first; i < end; i++)
         {
-            var args = reads.ArgsOf(i);
-            _ = fronts.ClientTable.TryFindForClients(args, out var spec);
-            if (!byShard.TryGetValue(reads[i].Shard, out var keys))
+            var shard = reads[i].Shard;
+            if (HasRequestFor(watches, shard))
             {
-                byShard[reads[i].Shard] = keys = [];
+                continue;
             }
 
-            foreach (var at in new KeyPositions(spec!, args))
+            watch.Reset();
+            watch.Bulk(WatchName);
+            var keys = WriteKeys(watch, reads, i, end, shard);
+            watch.InsertArrayHeader(start: 0, 1 + keys);
+            _ = watches.AddFor(shard, watch.Written);
+            _ = checks.AddFor(shard, ChannelWords.CheckCommand);
+        }
+    }
+
+    private static bool HasRequestFor(Pipeline pipeline, ulong shard)
+    {
+        foreach (ref var request in pipeline.Requests)
+        {
+            if (request.Shard == shard)
             {
-                keys.Add(args[at].ToArray());
+                return true;
             }
         }
 
-        return byShard;
+        return false;
+    }
+
+    /// <returns>The number of the keys that the shard's reads name.</returns>
+    private int WriteKeys(RespWriter watch, Pipeline reads, int first, int end, ulong shard)
+    {
+        var keys = 0;
+        for (var i = first; i < end; i++)
+        {
+            if (reads[i].Shard != shard)
+            {
+                continue;
+            }
+
+            var args = reads.ArgsOf(i);
+            _ = fronts.ClientTable.TryFindForClients(args, out var spec);
+            foreach (var at in new KeyPositions(spec!, args))
+            {
+                watch.Bulk(args[at]);
+                keys++;
+            }
+        }
+
+        return keys;
     }
 }

@@ -16,18 +16,49 @@ internal sealed record ScanPage(byte[][] Keys, ScanPosition? End)
         ScanPosition[] ends = [.. parts.Select(static part => part.End).OfType<ScanPosition>()];
         var nearest = ends.MinBy(static end => end.Key, KeyComparer.Instance);
         var progress = ProgressAt(nearest, start.Progress, ends);
-        byte[][] keys = [.. parts.SelectMany(static part => part.Keys).Where(IsOnPage).Order(KeyComparer.Instance)];
 
         // Each shard has got the whole COUNT, because one of them may have all keys of the page. So together they may return too many.
-        var keysMax = (int)Math.Min(count, keys.Length) + start.Progress.ExtraNames;
-        if (keys.Length > keysMax)
+        var keysMax = Math.Min(count, int.MaxValue) + start.Progress.ExtraNames;
+        var keys = new List<byte[]>();
+        var taken = new int[parts.Length];
+        while (TakeLeast(parts, taken) is { } key && (nearest is null || nearest.IsAfter(key)))
         {
-            return new ScanPage(keys[..keysMax], new ScanPosition(keys[keysMax], progress with { Visited = start.Progress.Visited + keysMax }));
+            if (keys.Count == keysMax)
+            {
+                return new ScanPage([.. keys], new ScanPosition(key, progress with { Visited = start.Progress.Visited + keysMax }));
+            }
+
+            if (!start.IsAfter(key))
+            {
+                keys.Add(key);
+            }
         }
 
-        return new ScanPage(keys, nearest is null ? null : nearest with { Progress = progress });
+        return new ScanPage([.. keys], nearest is null ? null : nearest with { Progress = progress });
+    }
 
-        bool IsOnPage(byte[] key) => !start.IsAfter(key) && (nearest is null || nearest.IsAfter(key));
+    /// <param name="taken">The keys that each part has given so far.</param>
+    /// <returns>Null: no part has a further key.</returns>
+    private static byte[]? TakeLeast(ScanPage[] parts, int[] taken)
+    {
+        byte[]? least = null;
+        var source = 0;
+        for (var i = 0; i < parts.Length; i++)
+        {
+            var keys = parts[i].Keys;
+            if (taken[i] < keys.Length && (least is null || NameOrder.Compare(keys[taken[i]], least) < 0))
+            {
+                least = keys[taken[i]];
+                source = i;
+            }
+        }
+
+        if (least is not null)
+        {
+            taken[source]++;
+        }
+
+        return least;
     }
 
     /// <summary>The progress of all shards together is that of the nearest end, except when the shards have just counted their keys.</summary>

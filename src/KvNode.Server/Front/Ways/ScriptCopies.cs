@@ -51,13 +51,40 @@ internal static class ScriptCopies
         return source is not null && Array.TrueForAll(await fronts.Calls.AskEachAsync(lacking, ChannelWords.Encode(ChannelWords.Keep, source)), static reply => reply is not null);
     }
 
+    /// <summary>Sends SCRIPT EXISTS or SHOW to all shards, on the client's own channels. Mostly they agree, and no script has to be brought.</summary>
+    /// <returns>False: the client has no reply yet.</returns>
+    public static async ValueTask<bool> TryAnswerAsync(FrontParts front, PendingCommand lookup)
+    {
+        using var pipeline = new Pipeline();
+        foreach (var shard in RunningShards(front.Fronts))
+        {
+            _ = pipeline.AddFor(shard, lookup.Raw);
+        }
+
+        await front.Exchange.RunAsync(pipeline);
+        for (var i = 0; i < pipeline.Count; i++)
+        {
+            var reply = pipeline.ReplyOf(i).Span;
+            if (pipeline[i].Fate != Fate.Answered || reply[0] == '-' || !reply.SequenceEqual(pipeline.ReplyOf(0).Span))
+            {
+                return false;
+            }
+        }
+
+        front.Output.Reply(pipeline.ReplyOf(0).Span);
+        return true;
+    }
+
     /// <summary>Before SCRIPT EXISTS or SHOW, which the own shard then answers for all.</summary>
     public static async Task SpreadAsync(Fronts fronts, PendingCommand lookup)
     {
-        ulong[] shards = [ShardRoutes.Own, .. fronts.Routes.Others.Where(static shard => !shard.IsFailed).Select(static shard => shard.Id)];
+        var shards = RunningShards(fronts);
         foreach (var name in lookup.Args.CopyFrom(2).DistinctBy(Convert.ToHexString, StringComparer.Ordinal))
         {
             _ = await TryBringAsync(fronts, name, shards);
         }
     }
+
+    private static ulong[] RunningShards(Fronts fronts) =>
+        [ShardRoutes.Own, .. fronts.Routes.Others.Where(static shard => !shard.IsFailed).Select(static shard => shard.Id)];
 }

@@ -10,6 +10,9 @@ internal sealed class SplitCalls(FrontParts front)
 {
     private static readonly byte[] Exec = ChannelWords.Encode("EXEC");
 
+    // The shards that are known to take a read of several slots. To find a link for each key would cost more than to read the key.
+    private readonly List<ulong> _joiningShards = [ShardRoutes.Own];
+
     /// <summary>Its row <see cref="Crossings.extension(Crossing).MaySplit"/>, and it reads or has only loose keys.</summary>
     public async ValueTask RunAsync(PendingCommand command, bool isLoose)
     {
@@ -64,7 +67,18 @@ internal sealed class SplitCalls(FrontParts front)
     private ulong? ShardOfSeveralSlots(int slot)
     {
         var shard = front.Routes.OwnerOf(slot);
-        return shard == ShardRoutes.Own || front.Fronts.Links.Find(shard, front.Channels.Loop) is { OtherLevel: >= ClusterLevel.Seventh } ? shard : null;
+        if (_joiningShards.Contains(shard))
+        {
+            return shard;
+        }
+
+        if (front.Fronts.Links.Find(shard, front.Channels.Loop) is not { OtherLevel: >= ClusterLevel.Seventh })
+        {
+            return null;
+        }
+
+        _joiningShards.Add(shard);
+        return shard;
     }
 
     /// <returns>False: a shard has refused a part of several slots, and the client has no reply yet.</returns>
