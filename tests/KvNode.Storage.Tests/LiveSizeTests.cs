@@ -65,6 +65,103 @@ public sealed class LiveSizeTests : IDisposable
         AssertCounted(again);
     }
 
+    /// <summary>Collections move between the groups and change in the same buffer, and the groups change too.</summary>
+    [Fact]
+    public void EachGroupCountsAtOnceWhateverIsFlushedOrDefined()
+    {
+        var random = new Random(Seeds.Next(nameof(EachGroupCountsAtOnceWhateverIsFlushedOrDefined)));
+        var exact = 0;
+        using (var store = Open())
+        {
+            _flushes.Hold(store);
+            try
+            {
+                for (var index = 1UL; index <= Batches; index++)
+                {
+                    store.Size.CountsWrites = index % 200 > 120;
+                    store.Size.Groups = index % 50 == 1 ? DrawGroups(random) : store.Size.Groups;
+                    WriteBatch(store, index, random);
+                    exact += AssertGroupsCounted(store);
+                    MoveFlushOn(store, random);
+                }
+            }
+            finally
+            {
+                _flushes.LetGo();
+            }
+        }
+
+        Assert.True(exact > Batches / 2, $"{exact} counts were exact");
+        Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
+    }
+
+    [Fact]
+    public void ANewPrefixIsCountedInStepsWhileTheOtherCountsStayExactAndSurvivesARestart()
+    {
+        var groups = new KeyGroups([new KeyGroup(0, ["m"u8.ToArray()], IsLimited: true), new KeyGroup(0, ["z"u8.ToArray()], IsLimited: true)]);
+        var random = new Random(Seeds.Next(nameof(ANewPrefixIsCountedInStepsWhileTheOtherCountsStayExactAndSurvivesARestart)));
+        using (var store = Open())
+        {
+            Fill(store, index: 1, keys: (2 * FlushSizes.CountedMax) + 2000);
+            store.Checkpoint();
+            store.Size.CountsWrites = true;
+            var wasCounting = false;
+            store.Flusher.Flushed = () => wasCounting |= store.Size is { IsCounted: true, Parts.OfGroups: [{ State: SizeState.Counting }, _] };
+            store.Size.Groups = groups;
+            for (var index = 2UL; store.Size.Parts.OfGroups.Any(static part => part.State != SizeState.Exact); index++)
+            {
+                WriteBatch(store, index, random);
+                store.Checkpoint();
+            }
+
+            Assert.True(wasCounting);
+        }
+
+        using var again = Open();
+        again.Size.Groups = groups;
+        Assert.Equal(2, AssertGroupsCounted(again));
+    }
+
+    [Fact]
+    public void ASweepMeetsTheKeysOfItsScopeAndNoOthersOnDiskAndInTheBuffer()
+    {
+        var random = new Random(Seeds.Next(nameof(ASweepMeetsTheKeysOfItsScopeAndNoOthersOnDiskAndInTheBuffer)));
+        using var store = Open();
+        for (var index = 1UL; index <= 100; index++)
+        {
+            WriteBatch(store, index, random);
+            if (index % 7 == 0)
+            {
+                store.Checkpoint();
+            }
+
+            var groups = DrawGroups(random);
+            using var view = store.OpenView();
+            for (var group = KeyGroups.Rest; group < groups.All.Count; group++)
+            {
+                var scope = group;
+                var wanted = Walk(view).Where(key => groups.FindLimited(key.Database, key.Name) == scope).Select(static key => Show(key.Database, key.Name)).ToHashSet();
+                if (group == KeyGroups.Rest || groups.All[group].IsLimited)
+                {
+                    AssertSweep(view, new KeySweep(onlyExpiring: false, isByExpiry: false, new SweepScope(groups, group)), wanted, random);
+                }
+            }
+        }
+    }
+
+    [Fact]
+    public void ASweepOfASmallGroupDoesNotPayForTheOtherKeys()
+    {
+        using var store = Open();
+        Fill(store, index: 1, keys: 20_000);
+        store.Checkpoint();
+        Fill(store, index: 2, keys: 10_000);
+        var sweep = new KeySweep(onlyExpiring: false, isByExpiry: false, new SweepScope(new KeyGroups([new KeyGroup(0, ["m499"u8.ToArray(), "m599"u8.ToArray()], IsLimited: true)]), 0));
+        using var view = store.OpenView();
+        Assert.False(sweep.Walk(view, static (_, _, in _) => SweepVerdict.Taken));
+        Assert.InRange(sweep.Steps, 22, 100);
+    }
+
     [Fact]
     public void WithoutALimitTheFlushCounts()
     {
@@ -131,8 +228,35 @@ public sealed class LiveSizeTests : IDisposable
     private static void AssertCounted(Store store)
     {
         store.Size.Expire(store.ClockMs, enoughBytes: 0);
-        var walked = default(ByteCounts);
         using var view = store.OpenView();
+        var walked = Walk(view).Aggregate(default(ByteCounts), static (sum, key) => sum + key.Counts);
+        Assert.Equal((walked.All, walked.Expiring), (store.Size.Bytes, store.Size.ExpiringBytes));
+    }
+
+    private static KeyGroups DrawGroups(Random random)
+    {
+        string[][] prefixes = [["a1", "a4"], ["a2", "z"], ["a3"]];
+        var groups = prefixes.Select(some => new KeyGroup(0, Array.ConvertAll(some, Encoding.ASCII.GetBytes), IsLimited: random.Next(4) > 0))
+            .Append(new KeyGroup(Databases[1], [[]], IsLimited: true)).Append(new KeyGroup(Databases[2], ["z"u8.ToArray()], IsLimited: true));
+        return new KeyGroups([.. groups.Where(_ => random.Next(4) > 0)]);
+    }
+
+    private static string Show(int database, ReadOnlySpan<byte> key) => $"{database} {Encoding.ASCII.GetString(key)}";
+
+    private static void AssertSweep(StoreReadView view, KeySweep sweep, HashSet<string> wanted, Random random)
+    {
+        var met = new HashSet<string>();
+        sweep.Sample(view, count: 50, random, (database, key, in _, _, _) => met.Add(Show(database, key)));
+        Assert.Subset(wanted, met);
+        Assert.True(met.Count > 0 || wanted.Count < 10, "the sample is empty");
+        met.Clear();
+        _ = sweep.Walk(view, (database, key, in _) => met.Add(Show(database, key)) ? SweepVerdict.Taken : SweepVerdict.Passed);
+        Assert.Equal(wanted.Order(), met.Order());
+    }
+
+    private static List<(int Database, byte[] Name, ByteCounts Counts)> Walk(StoreReadView view)
+    {
+        var found = new List<(int, byte[], ByteCounts)>();
         foreach (var database in Databases)
         {
             view.Database = database;
@@ -140,11 +264,33 @@ public sealed class LiveSizeTests : IDisposable
             while (keys.MoveNext())
             {
                 var head = HeadSize.Of(keys.Key.Length, keys.Records.StoredHead, Layouts);
-                walked += ByteCounts.Of(head.Size + (head.Id == 0 ? default : Collection.MeasureItems(view, head.Id, head.Layout).Size), head.ExpireAtMs);
+                found.Add((database, keys.Key.ToArray(), head.With(head.Id == 0 ? default : Collection.MeasureItems(view, head.Id, head.Layout).Size)));
             }
         }
 
-        Assert.Equal((walked.All, walked.Expiring), (store.Size.Bytes, store.Size.ExpiringBytes));
+        return found;
+    }
+
+    /// <returns>The number of groups whose count is exact.</returns>
+    private static int AssertGroupsCounted(Store store)
+    {
+        store.Size.Expire(store.ClockMs, enoughBytes: -1);
+        using var view = store.OpenView();
+        var (parts, keys) = (store.Size.Parts, Walk(view));
+        var exact = parts.OfGroups.Index().Where(static part => part.Item.State == SizeState.Exact).ToList();
+        exact.ForEach(part => AssertPart(part.Item, group => group == part.Index));
+        if (parts.Rest.State == SizeState.Exact)
+        {
+            AssertPart(parts.Rest, group => group < 0 || !parts.IsApart(group));
+        }
+
+        return exact.Count;
+
+        void AssertPart(SizePart part, Func<int, bool> isMeant)
+        {
+            var walked = keys.Where(key => isMeant(parts.Groups.Find(key.Database, key.Name))).Aggregate(default(ByteCounts), static (sum, key) => sum + key.Counts);
+            Assert.Equal((walked.All, walked.Expiring, walked.Keys), (part.Bytes, part.ExpiringBytes, part.Keys));
+        }
     }
 
     private static byte[] KeyOf(int number) => Encoding.ASCII.GetBytes($"{(number % 2 == 0 ? 'a' : 'z')}{number}{new string('x', number == 7 ? 600 : 0)}");

@@ -14,6 +14,9 @@ public sealed class KeyGroups
     /// <summary>In place of a position: the keys that no limited group has.</summary>
     public const int Rest = -1;
 
+    /// <summary>The store counts no more groups.</summary>
+    public const int CountMax = 64;
+
     private readonly PrefixMap _byDatabase;
     private volatile Resolved? _last;
 
@@ -35,6 +38,9 @@ public sealed class KeyGroups
 
     /// <returns>The position of the key's group if that is limited; otherwise <see cref="Rest"/>.</returns>
     public int FindLimited(int database, ReadOnlySpan<byte> key) => _byDatabase.FindLimitedGroup(database, key);
+
+    public bool IsSameAs(KeyGroups other) => ReferenceEquals(this, other)
+        || (All.Count == other.All.Count && All.Zip(other.All).All(static pair => pair.First.IsLimited == pair.Second.IsLimited && pair.First.HasSameKeys(pair.Second)));
 
     /// <summary>The prefixes in the tables that their databases have now. The result stays the same object while the tables do.</summary>
     internal PrefixMap In(DatabaseTables databases)

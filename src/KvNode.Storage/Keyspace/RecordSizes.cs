@@ -10,12 +10,15 @@ internal readonly record struct RecordSize(long Counted, long Stored)
     public static RecordSize operator -(RecordSize left, RecordSize right) => new(left.Counted - right.Counted, left.Stored - right.Stored);
 }
 
-/// <summary>The counted bytes of live data, the part of them that belongs to keys which expire, and the stored bytes. Only the disk has the last.</summary>
-internal readonly record struct ByteCounts(long All, long Expiring, long Stored = 0)
+/// <summary>The counted bytes of live data, the part of them that belongs to keys which expire, the stored bytes, and the number of keys.
+/// Only the disk has stored bytes.</summary>
+internal readonly record struct ByteCounts(long All, long Expiring, long Stored = 0, long Keys = 0)
 {
-    public static ByteCounts operator +(ByteCounts left, ByteCounts right) => new(left.All + right.All, left.Expiring + right.Expiring, left.Stored + right.Stored);
+    public static ByteCounts operator +(ByteCounts left, ByteCounts right) =>
+        new(left.All + right.All, left.Expiring + right.Expiring, left.Stored + right.Stored, left.Keys + right.Keys);
 
-    public static ByteCounts operator -(ByteCounts left, ByteCounts right) => new(left.All - right.All, left.Expiring - right.Expiring, left.Stored - right.Stored);
+    public static ByteCounts operator -(ByteCounts left, ByteCounts right) =>
+        new(left.All - right.All, left.Expiring - right.Expiring, left.Stored - right.Stored, left.Keys - right.Keys);
 
     public static ByteCounts Of(long bytes, long expireAtMs) => new(bytes, expireAtMs == 0 ? 0 : bytes);
 
@@ -39,6 +42,12 @@ internal static class SizeSlots
 /// <param name="Layout">Null for a string, and for a type that this program does not know.</param>
 internal readonly record struct HeadSize(RecordSize Size, ulong Id, long ExpireAtMs, ValueLayout? Layout = null)
 {
+    /// <summary>1, or 0 for no key.</summary>
+    public int Keys => Size.Counted == 0 ? 0 : 1;
+
+    /// <summary>The counts of the key, whose items have this size.</summary>
+    public ByteCounts With(RecordSize items) => ByteCounts.Of(Size + items, ExpireAtMs) with { Keys = Keys };
+
     /// <param name="stored">Empty: there is no key.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static HeadSize Of(int keyBytes, ReadOnlySpan<byte> stored, ValueLayouts layouts)

@@ -432,7 +432,7 @@ public sealed class StoreInstall : IDisposable
     private void PutKey(InstallWriter writer, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
     {
         var head = HeadSize.Of(key.Length, stored, _store.Layouts);
-        _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Size, head.ExpireAtMs);
+        _sizes.Tables[SizeSlots.SlotOf(table)] += head.With(items: default);
         writer.PutStored(table, key, _compressor is null ? stored : _compressor.OfKey(table, key, stored));
     }
 

@@ -27,12 +27,34 @@ internal static class SizeCheck
                     findings.Add($"the items of key {KeyText.Show(keys.Key)} have {itemBytes}, and their record says {DiskSizes.ReadItems(record)}");
                 }
 
-                bytes += ByteCounts.Of(head.Size + itemBytes, head.ExpireAtMs);
+                bytes += head.With(itemBytes);
             }
 
             if (bytes != sizes.Tables[slot])
             {
                 findings.Add($"table {table} has {bytes}, and the record of the sizes says {sizes.Tables[slot]}");
+            }
+        }
+
+        CheckPrefixes(reader, sizes.Prefixes, layouts, findings, cancellation);
+    }
+
+    private static void CheckPrefixes(DiskReader reader, PrefixSizes sizes, ValueLayouts layouts, Findings findings, CancellationToken cancellation)
+    {
+        foreach (var (at, prefix) in sizes.Map.All.Index())
+        {
+            var bytes = default(ByteCounts);
+            using var keys = reader.OpenCursor(prefix.Table);
+            for (var more = keys.SeekAtOrAfter(prefix.Bytes); more && sizes.FindCounted(prefix.Table, keys.Key) == at; more = keys.MoveNext())
+            {
+                cancellation.ThrowIfCancellationRequested();
+                var head = HeadSize.Of(keys.Key.Length, keys.StoredHead, layouts);
+                bytes += head.With(head.Id == 0 ? default : DiskSizes.OfItems(reader, head.Id, head.Layout));
+            }
+
+            if (bytes != sizes.Counts[at])
+            {
+                findings.Add($"the prefix {KeyText.Show(prefix.Bytes)} of table {prefix.Table} has {bytes}, and the record of the sizes says {sizes.Counts[at]}");
             }
         }
     }

@@ -319,6 +319,15 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         return _keys.SeekRandom(random, _prefix, end, out odds) ? LandForward(LandingBytes) : Lose();
     }
 
+    /// <summary>The same within a part of the table. Its bounds are shorter than a link.</summary>
+    /// <param name="end">Null: the end of the table.</param>
+    public bool SeekRandom(Random random, byte[] start, byte[]? end, out double odds)
+    {
+        _depth = 0;
+        byte[] last = [.. _prefix, .. end ?? Enumerable.Repeat(byte.MaxValue, LinkedBytes)];
+        return _keys.SeekRandom(random, [.. _prefix, .. start], last, out odds) ? LandForward(LandingBytes) : Lose();
+    }
+
     public bool MoveNext() => _place switch
     {
         Place.Record => StepForward(),

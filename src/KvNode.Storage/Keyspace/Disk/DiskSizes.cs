@@ -7,8 +7,9 @@ namespace KvNode.Storage;
 /// <remarks>
 /// PERSISTED in <c>sys</c>. The records are a node's own, and can be made again from the data.
 /// <code>
-/// sizes        version 1, applied index 7 | tables 1 | for each: slot 1, counted bytes 8, of keys that expire 8, stored bytes 8 | next slot 1, next key | checksum 4
+/// sizes        version 1, applied index 7 | tables 1 | for each: slot 1, counts 32 | next slot 1, next key | checksum 4
 /// sized id 8   counted bytes of the collection's items 8, stored bytes 8 | checksum 4
+/// counts       counted bytes 8, of keys that expire 8, stored bytes 8, keys 8
 /// </code>
 /// The number of tables and the slots are <see cref="ShortNumber"/>s.
 /// A program that does not know them moves the applied index without them, and so makes them void. Records of another version are void too.
@@ -19,16 +20,20 @@ internal sealed class DiskSizes
     public const int WalkedItemsMax = 64;
 
     /// <summary>Of the records, and of the rules in <see cref="RecordSizes"/>. Up to release 1.5.0 it was 0.</summary>
-    public const ulong Version = 1;
+    public const ulong Version = 2;
 
     /// <summary>The <see cref="NextSlot"/> when all keys are counted. No table has it.</summary>
     public const int NoSlot = SizeSlots.OfSystem + 1;
+
+    public const int CountsBytes = 4 * sizeof(long);
 
     public static ReadOnlySpan<byte> Key => "sizes"u8;
 
     public static ReadOnlySpan<byte> ItemsPrefix => "sized"u8;
 
     public ByTable<ByteCounts> Tables { get; } = new();
+
+    public PrefixSizes Prefixes { get; set; } = new(PrefixMap.Empty);
 
     /// <summary>Only the keys before this slot and <see cref="NextKey"/> are counted.</summary>
     public int NextSlot { get; set; }
@@ -45,17 +50,29 @@ internal sealed class DiskSizes
             return !reader.Counts.AsSpan().ContainsAnyExcept(default(KeyCounts)) && reader.Records == 0 ? new DiskSizes { NextSlot = NoSlot } : null;
         }
 
-        var sizes = new DiskSizes();
+        var sizes = new DiskSizes { Prefixes = PrefixSizes.Read(reader) };
         var rest = record[sizeof(ulong)..];
-        for (var left = ShortNumber.Take(ref rest); left > 0; left--, rest = rest[(3 * sizeof(long))..])
+        for (var left = ShortNumber.Take(ref rest); left > 0; left--, rest = rest[CountsBytes..])
         {
             var slot = ShortNumber.Take(ref rest);
-            sizes.Tables[slot] = new ByteCounts(ItemTimes.ReadNumber(rest), ItemTimes.ReadNumber(rest[sizeof(long)..]), ItemTimes.ReadNumber(rest[(2 * sizeof(long))..]));
+            sizes.Tables[slot] = ReadCounts(rest);
         }
 
         sizes.NextSlot = ShortNumber.Take(ref rest);
         sizes.NextKey = rest.ToArray();
         return sizes;
+    }
+
+    public static ByteCounts ReadCounts(ReadOnlySpan<byte> bytes) => new(
+        ItemTimes.ReadNumber(bytes), ItemTimes.ReadNumber(bytes[sizeof(long)..]), ItemTimes.ReadNumber(bytes[(2 * sizeof(long))..]), ItemTimes.ReadNumber(bytes[(3 * sizeof(long))..]));
+
+    public static void WriteCounts(ArrayBufferWriter<byte> record, ByteCounts counts)
+    {
+        Span<byte> number = stackalloc byte[sizeof(long)];
+        foreach (var count in (ReadOnlySpan<long>)[counts.All, counts.Expiring, counts.Stored, counts.Keys])
+        {
+            record.Write(ItemTimes.WriteNumber(number, count));
+        }
     }
 
     /// <summary>The bytes of a collection's items on disk.</summary>
@@ -94,7 +111,7 @@ internal sealed class DiskSizes
         return name;
     }
 
-    public static bool IsRecord(ReadOnlySpan<byte> name) => name.SequenceEqual(Key) || name.StartsWith(ItemsPrefix);
+    public static bool IsRecord(ReadOnlySpan<byte> name) => name.SequenceEqual(Key) || name.SequenceEqual(PrefixSizes.Key) || name.StartsWith(ItemsPrefix);
 
     public bool HasCounted(int table, ReadOnlySpan<byte> key) =>
         SizeSlots.SlotOf(table) is var slot && (IsComplete || slot < NextSlot || (slot == NextSlot && key.SequenceCompareTo(NextKey) < 0));
@@ -110,16 +127,15 @@ internal sealed class DiskSizes
             if (Tables[slot] != default)
             {
                 record.Write(ShortNumber.Write(number, slot));
-                record.Write(ItemTimes.WriteNumber(number, Tables[slot].All));
-                record.Write(ItemTimes.WriteNumber(number, Tables[slot].Expiring));
-                record.Write(ItemTimes.WriteNumber(number, Tables[slot].Stored));
+                WriteCounts(record, Tables[slot]);
             }
         }
 
         record.Write(ShortNumber.Write(number, NextSlot));
         record.Write(NextKey);
         writer.PutSealed(Key, record.WrittenSpan);
+        Prefixes.Write(writer, appliedIndex);
     }
 
-    private static ulong StampOf(ulong appliedIndex) => (Version << 56) | appliedIndex;
+    public static ulong StampOf(ulong appliedIndex) => (Version << 56) | appliedIndex;
 }

@@ -54,7 +54,7 @@ internal sealed class FlushPass
 
     /// <param name="clockMs">The state's clock after this transaction.</param>
     /// <param name="progress">Told now and then which part of the work is done, from 0 to 1, and how many cold pages it has read.</param>
-    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, DatabaseTables databases, Action<double, long> progress)
+    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, DatabaseTables databases, KeyGroups? groups, Action<double, long> progress)
     {
         _writer = writer;
         _layouts = layouts;
@@ -62,7 +62,7 @@ internal sealed class FlushPass
         _clockMs = clockMs;
         _databases = databases;
         _counts = writer.ReadCounts();
-        _sizes = new FlushSizes(writer, layouts, databases);
+        _sizes = new FlushSizes(writer, layouts, databases, groups);
         _progress = new FlushProgress(part => progress(part, _warmer.ColdReads));
         _progress.Plan(_warmer.WarmDue(clockMs, DueKeysMax));
         _compressor = new ValueCompressor(writer.RaiseLevel, disk.Map.PageBytes);
@@ -154,7 +154,7 @@ internal sealed class FlushPass
         }
 
         _progress.End();
-        return isMore || budget <= 0 || !Sizes.IsComplete;
+        return isMore || budget <= 0 || !Sizes.IsComplete || !Sizes.Prefixes.IsComplete;
     }
 
     private static byte[] RemovedKey(ulong id)

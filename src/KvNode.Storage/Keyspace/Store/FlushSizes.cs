@@ -18,16 +18,19 @@ internal sealed class FlushSizes
     // The collections whose heads the transaction has written.
     private readonly Dictionary<ulong, Owner> _owners = [];
 
-    public FlushSizes(DiskWriter writer, ValueLayouts layouts, DatabaseTables databases)
+    /// <param name="groups">Null: nobody has told the store its groups yet, so it keeps the prefixes that it has.</param>
+    public FlushSizes(DiskWriter writer, ValueLayouts layouts, DatabaseTables databases, KeyGroups? groups)
     {
         (_writer, _layouts, _databases, _firstNewId) = (writer, layouts, databases, writer.Before.State.NextCollectionId);
-        Sizes = DiskSizes.Read(writer.Before) ?? BeginAnew(writer);
+        Sizes = DiskSizes.Read(writer.Before) ?? BeginAnew(writer, PrefixMap.Empty);
         for (var table = 0; table < Sizes.Tables.End; table = Tables.After(table))
         {
             Sizes.Tables[table] = IsUsed(table) ? Sizes.Tables[table] : default;
         }
 
         CountMore();
+        Sizes.Prefixes = Sizes.Prefixes.For(groups?.In(databases) ?? new PrefixMap(Sizes.Prefixes.Map.All.Where(prefix => IsUsed(prefix.Table))));
+        CountMorePrefixes();
     }
 
     public DiskSizes Sizes { get; private set; }
@@ -41,9 +44,9 @@ internal sealed class FlushSizes
         {
             ReplaceHead(table, key, old, stored);
         }
-        else if (old.Length != stored.Length && IsCounted(table, key))
+        else if (old.Length != stored.Length)
         {
-            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(new RecordSize(stored.Length - old.Length, stored.Length - old.Length), ValueHead.ExpireAt(stored));
+            Add(PlaceOf(table, key), ByteCounts.Of(new RecordSize(stored.Length - old.Length, stored.Length - old.Length), ValueHead.ExpireAt(stored)));
         }
     }
 
@@ -77,13 +80,9 @@ internal sealed class FlushSizes
     {
         foreach (var (id, owner) in _owners)
         {
-            if (owner.Slot >= 0)
-            {
-                Sizes.Tables[owner.Slot] += ByteCounts.Of(owner.Change, owner.ExpireAtMs);
-            }
-
+            Add(owner.Place, ByteCounts.Of(owner.Change, owner.ExpireAtMs));
             var recorded = FindItems(id);
-            if (recorded is null ? owner is { IsLarge: true, Slot: >= 0 } : owner.Change != default)
+            if (recorded is null ? owner is { IsLarge: true, Place.Slot: >= 0 } : owner.Change != default)
             {
                 DiskSizes.WriteItems(_writer, id, (recorded ?? Walk(id, owner.Layout)) + owner.Change);
             }
@@ -93,39 +92,52 @@ internal sealed class FlushSizes
     }
 
     /// <summary>A change had a size that nobody knows. The next transactions count all data again. After all changes of this one.</summary>
-    public void CountAnew() => Sizes = BeginAnew(_writer);
+    public void CountAnew() => Sizes = BeginAnew(_writer, Sizes.Prefixes.Map);
 
     /// <summary>The last item of a collection without a head is gone.</summary>
     public void Forget(ulong id) => _ = _writer.DeleteSystem(DiskSizes.NameItems(id));
 
-    private static DiskSizes BeginAnew(DiskWriter writer)
+    private static DiskSizes BeginAnew(DiskWriter writer, PrefixMap prefixes)
     {
         while (writer.TryGetFirstSystem(DiskSizes.ItemsPrefix, out var name))
         {
             _ = writer.DeleteSystem(name);
         }
 
-        return new DiskSizes();
+        return new DiskSizes { Prefixes = new PrefixSizes(prefixes) };
     }
 
     private void ReplaceHead(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
     {
         var (before, after) = (HeadSize.Of(key.Length, old, _layouts), HeadSize.Of(key.Length, stored, _layouts));
-        var isCounted = IsCounted(table, key);
+        var place = PlaceOf(table, key);
         if (after.Id != 0)
         {
-            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, after.Layout, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+            _owners[after.Id] = new Owner(place, after.ExpireAtMs, after.Layout, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
         }
 
-        if (isCounted)
+        if (place is not { Slot: < 0, Prefix: < 0 })
         {
             var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
-            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Size + (keepsItems ? default : OfItems(after)), after.ExpireAtMs)
-                - ByteCounts.Of(before.Size + (keepsItems ? default : OfItems(before)), before.ExpireAtMs);
+            Add(place, after.With(keepsItems ? default : OfItems(after)) - before.With(keepsItems ? default : OfItems(before)));
         }
     }
 
-    private bool IsCounted(int table, ReadOnlySpan<byte> key) => IsUsed(table) && Sizes.HasCounted(table, key);
+    private SizePlace PlaceOf(int table, ReadOnlySpan<byte> key) =>
+        new(IsUsed(table) && Sizes.HasCounted(table, key) ? SizeSlots.SlotOf(table) : -1, Sizes.Prefixes.FindCounted(table, key));
+
+    private void Add(SizePlace place, ByteCounts counts)
+    {
+        if (place.Slot >= 0)
+        {
+            Sizes.Tables[place.Slot] += counts;
+        }
+
+        if (place.Prefix >= 0)
+        {
+            Sizes.Prefixes.Counts[place.Prefix] += counts;
+        }
+    }
 
     private bool IsUsed(int table) => table == Tables.Replicated || _databases.Contains(table);
 
@@ -143,32 +155,66 @@ internal sealed class FlushSizes
         for (var budget = (long)CountedMax; !Sizes.IsComplete; (Sizes.NextSlot, Sizes.NextKey) = (SlotAfter(Sizes.NextSlot), []))
         {
             var table = SizeSlots.TableAt(Sizes.NextSlot);
-            using var keys = _writer.Before.OpenCursor(table);
-            for (var more = IsUsed(table) && keys.SeekAtOrAfter(Sizes.NextKey); more; more = keys.MoveNext(), budget--)
+            if (IsUsed(table) && Count(new GroupPrefix(table, []), Sizes.NextKey, new SizePlace(Sizes.NextSlot, Prefix: -1), ref budget) is { } next)
             {
-                if (budget <= 0)
-                {
-                    Sizes.NextKey = keys.Key.ToArray();
-                    return;
-                }
-
-                // A rotten value counts nothing. The flush that replaces it counts anew.
-                var stored = keys.HeadUnlessRotten;
-                var head = HeadSize.Of(keys.Key.Length, stored, _layouts);
-                var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(stored), OfItems(head));
-                if (items > DiskSizes.WalkedItemsMax)
-                {
-                    DiskSizes.WriteItems(_writer, head.Id, itemBytes);
-                }
-
-                Sizes.Tables[Sizes.NextSlot] += ByteCounts.Of(head.Size + itemBytes, head.ExpireAtMs);
-                budget -= items;
+                Sizes.NextKey = next;
+                return;
             }
         }
     }
 
-    /// <param name="Slot">Negative: its key is not counted.</param>
-    private record struct Owner(int Slot, long ExpireAtMs, ValueLayout? Layout, bool IsLarge)
+    /// <inheritdoc cref="CountMore"/>
+    private void CountMorePrefixes()
+    {
+        var (prefixes, budget) = (Sizes.Prefixes, (long)CountedMax);
+        for (var at = 0; at < prefixes.Map.Count; at++)
+        {
+            if (prefixes.NextKeys[at] is not { } next)
+            {
+                continue;
+            }
+
+            if (prefixes.Map[at].Bytes is [] && Sizes.IsComplete)
+            {
+                (prefixes.Counts[at], prefixes.NextKeys[at]) = (Sizes.Tables[SizeSlots.SlotOf(prefixes.Map[at].Table)], null);
+            }
+            else
+            {
+                prefixes.NextKeys[at] = Count(prefixes.Map[at], next, new SizePlace(Slot: -1, at), ref budget);
+            }
+        }
+    }
+
+    /// <summary>Adds the keys under a prefix to a place, from one key on.</summary>
+    /// <returns>The key at which the budget has ended; null: all are counted.</returns>
+    private byte[]? Count(GroupPrefix prefix, byte[] from, SizePlace place, ref long budget)
+    {
+        using var keys = _writer.Before.OpenCursor(prefix.Table);
+        for (var more = keys.SeekAtOrAfter(from); more && keys.Key.StartsWith(prefix.Bytes); more = keys.MoveNext(), budget--)
+        {
+            if (budget <= 0)
+            {
+                return keys.Key.ToArray();
+            }
+
+            // A rotten value counts nothing. The flush that replaces it counts anew.
+            var stored = keys.HeadUnlessRotten;
+            var head = HeadSize.Of(keys.Key.Length, stored, _layouts);
+            var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(stored), OfItems(head));
+            if (items > DiskSizes.WalkedItemsMax && place.Slot >= 0)
+            {
+                DiskSizes.WriteItems(_writer, head.Id, itemBytes);
+            }
+
+            Add(place, head.With(itemBytes));
+            budget -= place.Slot >= 0 ? items : Math.Min(items, DiskSizes.WalkedItemsMax);
+        }
+
+        return null;
+    }
+
+    /// <param name="Place">Of the key that has the collection after the transaction, which may have renamed it.</param>
+    private record struct Owner(SizePlace Place, long ExpireAtMs, ValueLayout? Layout, bool IsLarge)
     {
         public RecordSize Change { get; set; }
     }

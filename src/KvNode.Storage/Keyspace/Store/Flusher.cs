@@ -465,7 +465,7 @@ internal sealed class Flusher
         while (true)
         {
             bool mustSeal, isDue = false;
-            _hasRemovals |= _published.Layers.Disk.Rotten.HasMendable;
+            _hasRemovals |= _published.Layers.Disk.Rotten.HasMendable || _size.HasUncountedPrefixes;
             lock (_gate)
             {
                 if (!_isSealRequested && !_isStopping && !_hasRemovals)
@@ -744,7 +744,7 @@ internal sealed class Flusher
             writer.Urgency = FindUrgency;
             writer.ExpectChanges((buffer?.Records ?? 0) + (_hasRemovals ? FlushPass.RemovalsMax : 0));
             var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), Math.Min(_notes.KeptTimeMs, _notes.DueKeys.KeepFromMs - 1));
-            var pass = new FlushPass(disk, writer, _options.Layouts, dueMs, state.Databases, run.Report)
+            var pass = new FlushPass(disk, writer, _options.Layouts, dueMs, state.Databases, _size.Groups, run.Report)
             {
                 BufferBytes = _bufferSize.Bytes,
                 Removals = _budget?.Removals ?? FlushPass.RemovalsMax,

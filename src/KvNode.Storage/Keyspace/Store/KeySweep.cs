@@ -21,8 +21,9 @@ public readonly record struct SweepPlace(int Stage, byte[] Name);
 /// <para>The order is a node's own. Only one thread at a time may sweep a store, each time with a new view.</para>
 /// </remarks>
 /// <param name="onlyExpiring">It meets only keys that have a TTL.</param>
-/// <param name="isByExpiry">It meets the keys on disk in the order of their expiry.</param>
-public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
+/// <param name="isByExpiry">It meets the keys on disk in the order of their expiry, if its scope has all keys.</param>
+/// <param name="scope">Null: all keys.</param>
+public sealed class KeySweep(bool onlyExpiring, bool isByExpiry, SweepScope? scope = null)
 {
     private const int FlushingStage = StoreLimits.DatabasesMax;
     private const int TopStage = FlushingStage + 1;
@@ -34,6 +35,10 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     private const int ExpiringShare = 8;
     private const int PlaceBytesMax = 512;
 
+    /// <summary>So many draws estimate the number of keys in a part of a table.</summary>
+    private const int SizingDraws = 8;
+
+    private readonly SweepScope _scope = scope ?? SweepScope.All;
     private DatabaseTables? _stagesOf;
     private int[] _stages = [];
 
@@ -63,24 +68,26 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     /// <summary>Draws about so many records, and shows those that are keys. Their weights add up to about the number of keys.</summary>
     public void Sample(StoreReadView view, int count, Random random, Sampler sampler)
     {
-        ChooseIndex(view);
-        var (stages, total) = (StagesOf(view), 0L);
-        foreach (var stage in stages)
+        var sources = FindTableSources(view, random);
+        ChooseIndex(view, keys: sources.Sum(static source => source.Records));
+        if (_usesIndex)
         {
-            total += SizeOf(view, stage);
+            sources = [new Source(Stage: 0, KeySpan.Whole, (long)view.Layers.Disk.StatisticsOf(Tables.Expiry).Entries)];
         }
 
-        var share = Math.Min(1, (double)count / Math.Max(1, total));
-        foreach (var stage in stages)
+        sources.Add(new Source(FlushingStage, KeySpan.Whole, ListOf(view, FlushingStage)?.Count ?? 0));
+        sources.Add(new Source(TopStage, KeySpan.Whole, ListOf(view, TopStage)?.Count ?? 0));
+        var share = Math.Min(1, (double)count / Math.Max(1, sources.Sum(static source => source.Records)));
+        foreach (var source in sources)
         {
-            var draws = (int)Math.Ceiling(share * SizeOf(view, stage));
-            if (draws > 0 && stage < FlushingStage)
+            var draws = (int)Math.Ceiling(share * source.Records);
+            if (draws > 0 && source.Stage < FlushingStage)
             {
-                SampleDisk(view, stage, draws, random, sampler);
+                SampleDisk(view, source, draws, random, sampler);
             }
             else if (draws > 0)
             {
-                SampleBuffer(view, stage, draws, random, sampler);
+                SampleBuffer(view, source.Stage, draws, random, sampler);
             }
         }
     }
@@ -114,37 +121,55 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
         return _stages;
     }
 
-    private long SizeOf(StoreReadView view, int stage) => stage switch
+    private List<Source> FindTableSources(StoreReadView view, Random random)
     {
-        >= FlushingStage => ListOf(view, stage)?.Count ?? 0,
-        _ when !_usesIndex => view.Layers.Disk.CountKeys(view.DatabaseTables[stage]).Keys,
-        0 => (long)view.Layers.Disk.StatisticsOf(Tables.Expiry).Entries,
-        _ => 0,
-    };
+        var sources = new List<Source>();
+        foreach (var database in view.DatabaseTables.List())
+        {
+            var table = view.DatabaseTables[database];
+            var keys = view.Layers.Disk.CountKeys(table).Keys;
+            foreach (var span in keys == 0 ? [] : _scope.SpansIn(database))
+            {
+                sources.Add(new Source(database, span, ReferenceEquals(span, KeySpan.Whole) ? keys : EstimateKeys(view, table, span, random)));
+            }
+        }
+
+        return sources;
+    }
+
+    private static long EstimateKeys(StoreReadView view, int table, KeySpan span, Random random)
+    {
+        using var trust = view.Layers.Disk.TrustGaps();
+        using var records = view.Layers.Disk.OpenCursor(table);
+        var sum = 0.0;
+        for (var i = 0; i < SizingDraws && records.SeekRandom(random, span.Start, span.End, out var odds); i++)
+        {
+            sum += odds;
+        }
+
+        return (long)Math.Ceiling(sum / SizingDraws);
+    }
 
     private void Enter(int stage) => (_stage, _behind, _position, _passed) = (stage, null, 0, 0);
 
-    private void ChooseIndex(StoreReadView view)
+    /// <param name="keys">On disk and within the scope. The index mixes the keys of all scopes, so a group always sweeps its own range.</param>
+    private void ChooseIndex(StoreReadView view, long keys)
     {
-        var (keys, expiring) = (0L, 0L);
-        foreach (var database in view.DatabaseTables.List())
-        {
-            var counts = view.Layers.Disk.CountKeys(view.DatabaseTables[database]);
-            (keys, expiring) = (keys + counts.Keys, expiring + counts.Expiring);
-        }
-
-        if (_usesIndex != (isByExpiry || (onlyExpiring && expiring * ExpiringShare < keys)))
+        var expiring = view.DatabaseTables.List().Sum(database => view.Layers.Disk.CountKeys(view.DatabaseTables[database]).Expiring);
+        var isIndexShort = onlyExpiring && expiring * ExpiringShare < keys && _scope.Group == KeyGroups.Rest;
+        if (_usesIndex != ((isByExpiry && _scope.IsAll) || isIndexShort))
         {
             _usesIndex = !_usesIndex;
             Rewind();
         }
     }
 
-    private void SampleDisk(StoreReadView view, int stage, int draws, Random random, Sampler sampler)
+    private void SampleDisk(StoreReadView view, Source source, int draws, Random random, Sampler sampler)
     {
+        var (stage, span, _) = source;
         using var trust = view.Layers.Disk.TrustGaps();
         using var records = OpenDisk(view, stage);
-        for (var i = 0; i < draws && records.SeekRandom(random, out var odds); i++)
+        for (var i = 0; i < draws && SeekRandom(records, span, random, out var odds); i++)
         {
             if (TryRead(view, stage, records, out var database, out var key, out var info))
             {
@@ -152,6 +177,9 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
             }
         }
     }
+
+    private static bool SeekRandom(DiskCursor records, KeySpan span, Random random, out double odds) =>
+        ReferenceEquals(span, KeySpan.Whole) ? records.SeekRandom(random, out odds) : records.SeekRandom(random, span.Start, span.End, out odds);
 
     private void SampleBuffer(StoreReadView view, int stage, int draws, Random random, Sampler sampler)
     {
@@ -173,7 +201,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
         var more = _behind is not null ? records.SeekAtOrAfter(_behind) && (!records.Key.SequenceEqual(_behind) || records.MoveNext())
             : _usesIndex ? records.SeekAtOrAfter(ExpiryKey.StartOf(view.ClockMs + 1))
             : records.SeekFirst();
-        while (more)
+        while (more && (_usesIndex || _scope.TryEnter(_stage, records)))
         {
             Steps++;
             var verdict = TryRead(view, _stage, records, out var database, out var key, out var info) ? visitor(database, key, info) : SweepVerdict.Passed;
@@ -238,7 +266,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
         var layers = view.Layers;
         var buffer = stage == TopStage ? layers.Top : layers.Flushing;
         var list = onlyExpiring ? buffer?.LiveExpiringKeys : buffer?.LiveKeys;
-        list?.CatchUp(stage == TopStage ? layers.Changes : buffer!.Changes, layers.Sequence, view.ClockMs);
+        list?.CatchUp(stage == TopStage ? layers.Changes : buffer!.Changes, layers.Sequence, view.ClockMs, _scope.PrefixesIn(view.DatabaseTables), _scope.Group);
         return list;
     }
 
@@ -253,7 +281,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
         scoped var stored = ReadOnlySpan<byte>.Empty;
         try
         {
-            if (database < 0 || isIndexed != _usesIndex || view.Layers.NewestBuffer(table, key) is not null
+            if (database < 0 || isIndexed != _usesIndex || !_scope.Contains(database, key) || view.Layers.NewestBuffer(table, key) is not null
                 || ((_usesIndex || view.Layers.HasRanges) && !view.Layers.TryGetKey(table, key, out stored)))
             {
                 return false;
@@ -282,4 +310,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     }
 
     private static ReadOnlySpan<byte> Beginning(ReadOnlySpan<byte> name) => name[..Math.Min(name.Length, PlaceBytesMax)];
+
+    /// <summary>A stage, or a part of one, with about so many records to draw from.</summary>
+    private readonly record struct Source(int Stage, KeySpan Span, long Records);
 }

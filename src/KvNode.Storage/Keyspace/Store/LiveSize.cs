@@ -2,7 +2,8 @@ namespace KvNode.Storage;
 
 /// <summary>The bytes of the live data, as <c>maxmemory</c> counts them: those on disk, and the changes of the write buffers. Any thread.</summary>
 /// <remarks>
-/// <para>The flush counts the disk exactly. The writer counts a buffer only while <see cref="CountsWrites"/>, and each flush replaces that count.</para>
+/// <para>The flush counts the disk exactly. The writer counts a buffer only while <see cref="CountsWrites"/>, and each flush replaces that count.
+/// It counts the keys of limited <see cref="Groups"/> in any case.</para>
 /// <para>An expired key counts until the flush removes it, or until <see cref="Expire"/> passes its time.</para>
 /// </remarks>
 public sealed class LiveSize
@@ -13,16 +14,19 @@ public sealed class LiveSize
     private readonly Store _store;
     private readonly Lock _gate = new();
     private readonly Lock _expiring = new();
+    private readonly GroupSizes _groupSizes = new();
+    private volatile KeyGroups? _groups;
 
     // Without the keys that expire by _diskUntilMs.
     private ByTable<ByteCounts> _disk = new();
+    private PrefixSizes _diskPrefixes = new(PrefixMap.Empty);
     private long _diskUntilMs;
     private long _diskChanges;
     private volatile bool _isCounted;
 
     // Without the changes of keys that expire by _buffersUntilMs. Invariant: no flush has removed a key that expires later.
-    private Counted _active;
-    private Counted _sealed;
+    private CountedBuffer _active;
+    private CountedBuffer _sealed;
     private long _buffersUntilMs;
     private DatabaseTables _databases = DatabaseTables.First;
 
@@ -87,19 +91,50 @@ public sealed class LiveSize
         }
     }
 
+    /// <summary>The keys that are counted apart; null until somebody sets them. The applying thread does so, between two batches.</summary>
+    public KeyGroups? Groups
+    {
+        get => _groups;
+        set
+        {
+            if (value != _groups)
+            {
+                Invariant.Check(value is { All.Count: <= KeyGroups.CountMax }, "each group has a bit");
+                lock (_gate)
+                {
+                    _groups = value;
+                    Sum();
+                }
+
+                Changed?.Invoke();
+            }
+
+            FlushUncounted();
+        }
+    }
+
+    public SizeParts Parts => _groupSizes.Parts;
+
+    /// <inheritdoc cref="GroupSizes.HasUncounted"/>
+    internal bool HasUncountedPrefixes => _groupSizes.HasUncounted;
+
+    /// <summary>As <see cref="IsExactAfterFlush"/>, for a part that is not exact.</summary>
+    public bool AwaitsFlush(SizePart part) => part.State is SizeState.Lagging or SizeState.New && _store.FlushError is null;
+
     /// <summary>The bytes that count against a limit. An import must cost the clients neither keys nor writes.</summary>
-    public long BytesUnder(long limit) => Bytes - Math.Min(ImportedBytes, limit);
+    public long BytesUnder(SizePart part, long limit) => part.Bytes - Math.Min(ImportedBytes, limit);
 
     /// <summary>Takes keys that expire by this time out of the count. It may wait for the disk.</summary>
     /// <param name="enoughBytes">It may leave some once the count is so low.</param>
-    public void Expire(long timeMs, long enoughBytes)
+    /// <param name="part">The count that is meant; null: that of all data.</param>
+    public void Expire(long timeMs, long enoughBytes, SizePart? part = null)
     {
         bool isDone;
         do
         {
             isDone = ExpireSome(timeMs);
         }
-        while (!isDone && Bytes > enoughBytes);
+        while (!isDone && (part?.Bytes ?? Bytes) > enoughBytes);
     }
 
     /// <summary>The store has been opened, or a snapshot has replaced its state.</summary>
@@ -115,11 +150,15 @@ public sealed class LiveSize
     }
 
     /// <summary>Before a batch. A buffer is counted from its first write on, or not at all.</summary>
-    internal void Begin(WriteBuffer active, ulong sequence)
+    internal void Begin(WriteBuffer active, ulong sequence, DatabaseTables databases)
     {
-        if (active.Sizes is null && sequence == active.FirstSequence && _countsWrites && _isCounted)
+        if (sequence == active.FirstSequence && _isCounted && (_countsWrites || _groups is { HasLimits: true }))
         {
-            active.Sizes = new BufferSizes();
+            var (map, isWhole) = (_groups?.In(databases) ?? PrefixMap.Empty, _countsWrites);
+            if (active.Sizes?.Map != map || active.Sizes.IsWhole != isWhole)
+            {
+                active.Sizes = new BufferSizes(map, isWhole);
+            }
         }
     }
 
@@ -128,7 +167,7 @@ public sealed class LiveSize
     {
         lock (_gate)
         {
-            var counted = new Counted(active.Sizes, IsMissing: active.Sizes is null && sequence != active.FirstSequence);
+            var counted = new CountedBuffer(active.Sizes, HasWrites: sequence != active.FirstSequence);
             var isSummed = counted == _active && _databases == databases;
             if (changes.IsEmpty && isSummed)
             {
@@ -141,7 +180,8 @@ public sealed class LiveSize
                 if (change.Id == 0 && (change.UntilMs == 0 || change.UntilMs > _buffersUntilMs))
                 {
                     active.Sizes!.Add(change);
-                    AddToSums(change.Slot, change.Bytes);
+                    AddToSums(change.Place.Slot, change.Bytes);
+                    _groupSizes.Add(isSummed ? change.Place.Prefix : -1, change.Bytes);
                 }
             }
 
@@ -159,7 +199,7 @@ public sealed class LiveSize
     /// <summary>After the batch is published.</summary>
     internal void End()
     {
-        if (_countsWrites)
+        if (_countsWrites || _groups is { All.Count: > 0 })
         {
             FlushUncounted();
             Changed?.Invoke();
@@ -192,12 +232,14 @@ public sealed class LiveSize
         lock (_expiring)
         {
             long fromMs, changes;
+            PrefixSizes prefixes;
             lock (_gate)
             {
                 (fromMs, changes, timeMs) = (_diskUntilMs + 1, _diskChanges, Math.Max(timeMs, _buffersUntilMs));
+                prefixes = _diskPrefixes;
             }
 
-            var due = new ByTable<ByteCounts>();
+            var due = new DueSizes(new ByTable<ByteCounts>(), prefixes, new ByteCounts[prefixes.Map.Count]);
             var untilMs = _store.HoldsExpiring && _isCounted ? CountDueIfSound(fromMs, timeMs, due) : timeMs;
             lock (_gate)
             {
@@ -206,9 +248,14 @@ public sealed class LiveSize
                     return false;
                 }
 
-                for (var slot = 0; slot < due.End; slot++)
+                for (var slot = 0; slot < due.Tables.End; slot++)
                 {
-                    _disk[slot] -= due[slot];
+                    _disk[slot] -= due.Tables[slot];
+                }
+
+                for (var at = 0; at < due.OfPrefixes.Length; at++)
+                {
+                    prefixes.Counts[at] -= due.OfPrefixes[at];
                 }
 
                 ExpireBuffers(untilMs);
@@ -222,7 +269,7 @@ public sealed class LiveSize
 
     private void FlushUncounted()
     {
-        if (_countsWrites && _isCounted && _active.IsMissing)
+        if ((_countsWrites && _isCounted && _active.IsMissing) || _groupSizes.NeedsSeal)
         {
             _store.RequestFlush();
         }
@@ -231,6 +278,7 @@ public sealed class LiveSize
     private void SetDisk(DiskSizes? disk)
     {
         _disk = disk?.Tables.Copy() ?? new ByTable<ByteCounts>();
+        _diskPrefixes = disk?.Prefixes.For(disk.Prefixes.Map) ?? new PrefixSizes(PrefixMap.Empty);
         _diskUntilMs = 0;
         _diskChanges++;
         _isCounted = disk is { IsComplete: true };
@@ -255,6 +303,7 @@ public sealed class LiveSize
             }
         }
 
+        _groupSizes.Sum(_groups ?? KeyGroups.None, _databases, _diskPrefixes, _isCounted, _active, _sealed);
         PublishSums();
     }
 
@@ -278,11 +327,13 @@ public sealed class LiveSize
         Volatile.Write(ref _storedBytes, _keys.Stored + _others.Stored);
         Volatile.Write(ref _bytes, Math.Max(0, _keys.All + _others.All));
         _isExact = _isCounted && !_active.IsMissing && !_sealed.IsMissing;
+        var inexact = _isCounted ? SizeState.Lagging : SizeState.Counting;
+        _groupSizes.Publish(_keys, _others.All, _isExact ? SizeState.Exact : inexact);
     }
 
     /// <summary>The keys after damage in the index stay in the size until the flush removes them.</summary>
     /// <inheritdoc cref="CountDue"/>
-    private long CountDueIfSound(long fromMs, long timeMs, ByTable<ByteCounts> due)
+    private long CountDueIfSound(long fromMs, long timeMs, DueSizes due)
     {
         try
         {
@@ -295,7 +346,7 @@ public sealed class LiveSize
     }
 
     /// <returns>The time up to which it has counted.</returns>
-    private long CountDue(long fromMs, long timeMs, ByTable<ByteCounts> due)
+    private long CountDue(long fromMs, long timeMs, DueSizes due)
     {
         using var view = _store.OpenView();
         var disk = view.Layers.Disk;
@@ -318,19 +369,24 @@ public sealed class LiveSize
             lastMs = expireAtMs;
             var table = ExpiryKey.Table(index.Key);
             var key = ExpiryKey.UserKey(index.Key);
-            due[SizeSlots.SlotOf(table)] += ByteCounts.Of(BytesOf(disk, table, key), expireAtMs);
+            var counts = CountsOf(disk, table, key);
+            due.Tables[SizeSlots.SlotOf(table)] += counts;
+            if (due.Prefixes.FindCounted(table, key) is >= 0 and var at)
+            {
+                due.OfPrefixes[at] += counts;
+            }
         }
 
         return timeMs;
     }
 
     /// <returns>0 for a damaged key, which stays in the size until the flush removes it.</returns>
-    private RecordSize BytesOf(DiskReader disk, int table, ReadOnlySpan<byte> key)
+    private ByteCounts CountsOf(DiskReader disk, int table, ReadOnlySpan<byte> key)
     {
         try
         {
             var head = HeadSize.Of(key.Length, disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? stored : default, _store.Layouts);
-            return head.Size + (head.Id == 0 ? default : DiskSizes.OfItems(disk, head.Id, head.Layout));
+            return head.With(head.Id == 0 ? default : DiskSizes.OfItems(disk, head.Id, head.Layout));
         }
         catch (IOException e) when (StoreDamage.Explains(e))
         {
@@ -338,6 +394,6 @@ public sealed class LiveSize
         }
     }
 
-    /// <param name="IsMissing">The buffer has writes, and no sizes.</param>
-    private readonly record struct Counted(BufferSizes? Sizes, bool IsMissing);
+    /// <summary>The keys on disk that have expired, by table and by prefix.</summary>
+    private readonly record struct DueSizes(ByTable<ByteCounts> Tables, PrefixSizes Prefixes, ByteCounts[] OfPrefixes);
 }

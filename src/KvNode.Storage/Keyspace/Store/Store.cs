@@ -125,7 +125,7 @@ public sealed class Store : IDisposable
     public bool HoldsExpiring => _notes.HoldsExpiring;
 
     /// <inheritdoc cref="KeyspaceView.ReadsReplacedKeys"/>
-    public bool ReadsReplacedKeys => Size.CountsWrites || IsWatcherReading;
+    public bool ReadsReplacedKeys => Size.CountsWrites || Size.Groups is { HasLimits: true } || IsWatcherReading;
 
     /// <inheritdoc cref="StoreNotes.IsWatcherReading"/>
     public bool IsWatcherReading { get => _notes.IsWatcherReading; set => _notes.IsWatcherReading = value; }
@@ -276,7 +276,7 @@ public sealed class Store : IDisposable
         var layers = _published.PinLayers(out var pin);
         _bytesBeforeBatch = layers.Active.RecordBytes;
         layers.Active.Notes.Ranked.BytesMax = _options.WriteBufferBytes / 4;
-        Size.Begin(layers.Active, _published.State.Sequence);
+        Size.Begin(layers.Active, _published.State.Sequence, _published.State.Databases);
         _writer.Begin(layers, pin, layers.Disk.RentReader(), _published.State, tablesTaken);
         return _writer;
     }

@@ -2,6 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace KvNode.Storage;
 
+/// <summary>A key before a write. Its place has no slot if the key is not counted.</summary>
+internal readonly record struct ReplacedKey(SizePlace Place, HeadSize Head);
+
 /// <summary>Finds out how the writes of a batch change the size. For that it looks up each key and item that a write replaces.</summary>
 /// <remarks>The writer has it only while its buffer has <see cref="BufferSizes"/>. Nothing here is metered, and no result depends on it.
 /// So a damaged record counts as empty, and does not keep a write from replacing it.</remarks>
@@ -34,33 +37,29 @@ internal sealed class BatchSizes(WriteView view)
     }
 
     /// <summary>Before a key is written. One that has expired leaves the count by its time.</summary>
-    public HeadSize Find(int table, ReadOnlySpan<byte> key)
+    public ReplacedKey Find(int table, ReadOnlySpan<byte> key)
     {
-        // Most keys of a cache are new. If damage hides one, it counts as empty anyway, and the flush verifies that gap.
-        using var trust = Layers.Disk.TrustGaps();
-        try
+        var place = PlaceOf(table, key);
+        return new ReplacedKey(place, place.Slot < 0 ? default : FindHead(table, key));
+    }
+
+    /// <param name="stored">Empty: the key is gone.</param>
+    public void Replace(in ReplacedKey replaced, int keyBytes, ReadOnlySpan<byte> stored)
+    {
+        if (replaced.Place.Slot >= 0)
         {
-            return Layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, view.ClockMs) ? HeadSize.Of(key.Length, stored, view.Layouts) : default;
+            Replace(replaced.Place, replaced.Head, HeadSize.Of(keyBytes, stored, view.Layouts));
         }
-        catch (IOException e) when (view.Survives(e))
+        else if (_pending.Count > 0)
         {
-            return default;
+            // The items of all collections are counted, because a RENAME may bring any of them under a limit.
+            _ = TakePending(HeadSize.Of(keyBytes, stored, view.Layouts).Id);
         }
     }
 
-    public void Replace(int table, in HeadSize before, in HeadSize after)
-    {
-        var slot = SizeSlots.SlotOf(table);
-        if (before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0) && UntilMs(before) == UntilMs(after))
-        {
-            Add(slot, after, after.Size.Counted - before.Size.Counted + TakePending(after.Id));
-            return;
-        }
-
-        Add(slot, before, -(before.Size.Counted + OfItems(before.Id, before.Layout)));
-        _ = TakePending(after.Id);
-        Add(slot, after, after.Size.Counted + OfItems(after.Id, after.Layout));
-    }
+    /// <summary>For a key that a walk has found, and that a range tombstone removes.</summary>
+    public void Remove(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored) =>
+        Replace(new ReplacedKey(PlaceOf(table, key), HeadSize.Of(key.Length, stored, view.Layouts)), key.Length, stored: default);
 
     /// <summary>Before an item is stored or deleted.</summary>
     public void ChangeItem(ValueKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isDeleted, bool isNew)
@@ -89,15 +88,49 @@ internal sealed class BatchSizes(WriteView view)
 
     private long UntilMs(in HeadSize head) => head.ExpireAtMs - view.ClockMs <= HorizonMs && _changes.Count < TimedChangesMax ? head.ExpireAtMs : 0;
 
-    private void Add(int slot, in HeadSize head, long bytes)
+    private SizePlace PlaceOf(int table, ReadOnlySpan<byte> key)
     {
-        if (bytes == 0)
+        var sizes = Layers.Top.Sizes!;
+        var prefix = sizes.Map.Find(table, key);
+        return new SizePlace(sizes.Covers(prefix) ? SizeSlots.SlotOf(table) : -1, prefix);
+    }
+
+    private HeadSize FindHead(int table, ReadOnlySpan<byte> key)
+    {
+        // Most keys of a cache are new. If damage hides one, it counts as empty anyway, and the flush verifies that gap.
+        using var trust = Layers.Disk.TrustGaps();
+        try
+        {
+            return Layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, view.ClockMs) ? HeadSize.Of(key.Length, stored, view.Layouts) : default;
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            return default;
+        }
+    }
+
+    private void Replace(SizePlace place, in HeadSize before, in HeadSize after)
+    {
+        if (before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0) && UntilMs(before) == UntilMs(after))
+        {
+            Add(place, after, after.Size.Counted - before.Size.Counted + TakePending(after.Id), after.Keys - before.Keys);
+            return;
+        }
+
+        Add(place, before, -(before.Size.Counted + OfItems(before.Id, before.Layout)), -before.Keys);
+        _ = TakePending(after.Id);
+        Add(place, after, after.Size.Counted + OfItems(after.Id, after.Layout), after.Keys);
+    }
+
+    private void Add(SizePlace place, in HeadSize head, long bytes, int keys)
+    {
+        if (bytes == 0 && keys == 0)
         {
             return;
         }
 
-        var change = new SizeChange(Id: 0, slot, UntilMs(head), ByteCounts.Of(bytes, head.ExpireAtMs));
-        if (_changes.Count > _marked && _changes[^1] is { Id: 0 } last && last.Slot == slot && last.UntilMs == change.UntilMs)
+        var change = new SizeChange(Id: 0, place, UntilMs(head), ByteCounts.Of(bytes, head.ExpireAtMs) with { Keys = keys });
+        if (_changes.Count > _marked && _changes[^1] is { Id: 0 } last && last.Place == place && last.UntilMs == change.UntilMs)
         {
             _changes[^1] = last with { Bytes = last.Bytes + change.Bytes };
         }
@@ -115,7 +148,7 @@ internal sealed class BatchSizes(WriteView view)
         }
 
         CollectionsMarshal.GetValueRefOrAddDefault(Layers.Top.Sizes!.Items, id, out _) += bytes;
-        _changes.Add(new SizeChange(id, Slot: 0, UntilMs: 0, new ByteCounts(bytes, 0)));
+        _changes.Add(new SizeChange(id, Place: default, UntilMs: 0, new ByteCounts(bytes, 0)));
         return bytes;
     }
 

@@ -64,7 +64,7 @@ public static class PatternRemoval
                 view.Watcher?.Remove(database, key);
                 if (ranged > 0 || (singles >= singlesMax && singles * PassedPerMatchMax >= passed))
                 {
-                    view.Sizes?.Replace(table, HeadSize.Of(key.Length, keys.StoredHead, view.Layouts), default);
+                    view.Sizes?.Remove(table, key, keys.StoredHead);
                     ranged++;
                 }
                 else

@@ -662,7 +662,7 @@ public sealed class WriteView : KeyspaceView
     internal void DeleteKey(ReadOnlySpan<byte> key)
     {
         Observers.Deleting(Database);
-        Sizes?.Replace(Table, Sizes.Find(Table, key), default);
+        Sizes?.Replace(Sizes.Find(Table, key), key.Length, stored: default);
         Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
     }
 
@@ -670,7 +670,7 @@ public sealed class WriteView : KeyspaceView
     {
         var before = Sizes?.Find(table, key) ?? default;
         Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head, tail, room);
-        Sizes?.Replace(table, before, HeadSize.Of(key.Length, Layers.Top.Writer.LastValue, Layouts));
+        Sizes?.Replace(before, key.Length, Layers.Top.Writer.LastValue);
     }
 
     /// <inheritdoc cref="RecordWriter.TryOverwrite"/>
@@ -682,7 +682,7 @@ public sealed class WriteView : KeyspaceView
             return false;
         }
 
-        Sizes?.Replace(table, before, HeadSize.Of(key.Length, head, Layouts));
+        Sizes?.Replace(before, key.Length, head);
         return true;
     }
 
