@@ -231,6 +231,10 @@ internal static partial class Log
     [LoggerMessage(2042, LogLevel.Information, "Writes no longer get -OOM")]
     public static partial void MaxMemoryLeft(ILogger logger);
 
+    [LoggerMessage(2049, LogLevel.Error,
+        "Writes to namespace '{Name}' get -OOM: it has reached its maxmemory of {Limit} bytes, and the policy {Policy} makes no room. Raise the limit, or delete keys")]
+    public static partial void NamespaceFull(ILogger logger, string name, long limit, string policy);
+
     [LoggerMessage(2003, LogLevel.Information, "Snapshot {Id} written in {Milliseconds} ms")]
     public static partial void SnapshotWritten(ILogger logger, string id, long milliseconds);
 

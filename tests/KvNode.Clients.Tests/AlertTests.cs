@@ -36,6 +36,7 @@ public sealed partial class AlertTests : IDisposable
         using RespClient client = node.Connect(), other = shard.Connect();
         Assert.Equal(("+OK", "+OK"), (client.Text("SET", "a", "1"), client.Text("SAVE")));
         Assert.Equal("+OK", other.Text("CLUSTER", "MEET", "127.0.0.1", $"{node.Port}"));
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "namespace-jobs", "jobs:* maxmemory=1mb"));
         var secure = await MetricsWithTlsAsync();
         Assert.InRange(double.Parse(secure.Split("\nkvnode_tls_certificate_days_left ")[1].Split('\n')[0], CultureInfo.InvariantCulture), 29, 30);
 

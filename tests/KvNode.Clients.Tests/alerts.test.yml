@@ -161,6 +161,21 @@ tests:
           - { labels: '{alertname="KvNodeHasReachedMaxmemory", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeHasReachedMaxmemory", instance="queue"}', value: 1 }
 
+  # Each namespace has its own threshold. One that only counts has none.
+  - interval: 1m
+    input_series:
+      - { series: 'kvnode_namespace_maxmemory_bytes{instance="one", namespace="well"}', values: 1000x20 }
+      - { series: 'kvnode_namespace_unevictable_bytes{instance="one", namespace="well"}', values: 900x20 }
+      - { series: 'kvnode_namespace_maxmemory_bytes{instance="one", namespace="counted"}', values: 0x20 }
+      - { series: 'kvnode_namespace_unevictable_bytes{instance="one", namespace="counted"}', values: 0x20 }
+      - { series: 'kvnode_namespace_maxmemory_bytes{instance="one", namespace="near"}', values: 1000x20 }
+      - { series: 'kvnode_namespace_unevictable_bytes{instance="one", namespace="near"}', values: 901x20 }
+    promql_expr_test:
+      - expr: count by (alertname, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvNodeNamespaceNearsMaxmemory", namespace="near"}', value: 1 }
+
   # An upgrade may take a day. A spare node has no cluster, whose level could rise.
   - interval: 1m
     input_series:

@@ -53,14 +53,14 @@ internal sealed class PortNode : IAsyncDisposable
     public ClientList Clients { get; }
 
     /// <summary>Checks when a test says so.</summary>
-    public SizeLimit? SizeLimit { get; private set; }
+    public SizeLimits? SizeLimit { get; private set; }
 
     /// <summary>Starts the engine; returns what the sessions need.</summary>
     public async Task<SessionServices> StartAsync(int clientsMax, ILogger log)
     {
         await _engine.StartAsync(_machine, CancellationToken.None);
         var proposer = new Proposer(_engine, new FailureReplies(_table, moved: false));
-        SizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
+        SizeLimit = new SizeLimits(new EvictionParts(_store, _engine, proposer, _stats));
         return new SessionServices(
             _table,
             _store,
@@ -70,7 +70,7 @@ internal sealed class PortNode : IAsyncDisposable
             new NodeControl(_engine, _store, _executor, proposer, Clients, null!, [], isClusterMode: false, static () => { })
             {
                 BackupSource = static () => Stream.Null,
-                SizeLimit = SizeLimit,
+                SizeLimits = SizeLimit,
                 IsDebugAllowed = true,
                 Logger = log,
                 Fail = _engine.Fail,

@@ -39,6 +39,14 @@ groups:
         annotations:
           summary: "Data that cannot be evicted fills more than 90 % of maxmemory at {{ $labels.instance }}. At 100 %, writes get -OOM."
 
+      # Kubernetes has a label "namespace" too, so a Prometheus there may rename ours to "exported_namespace".
+      - alert: KvNodeNamespaceNearsMaxmemory
+        expr: kvnode_namespace_unevictable_bytes / (kvnode_namespace_maxmemory_bytes > 0) > 0.9
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Data that cannot be evicted fills more than 90 % of namespace {{ or $labels.exported_namespace $labels.namespace }} at {{ $labels.instance }}."
+
       - alert: KvNodeMemberDoesNotAnswer
         expr: kvnode_raft_member_answers == 0
         for: 2m

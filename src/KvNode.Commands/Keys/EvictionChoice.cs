@@ -7,14 +7,15 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
 
-/// <summary>Chooses the keys that <c>maxmemory-policy</c> evicts: those in the least valuable quarter of all.</summary>
+/// <summary>Chooses the keys that a policy evicts: those in the least valuable quarter of all.</summary>
 /// <remarks>
 /// <para>A small random sample tells the worth at which that quarter ends. A clock hand then takes the keys up to this threshold as it meets them,
 /// which costs about three steps a victim. The sample makes the threshold independent of the order of the keys, and needs no history.</para>
 /// <para>The choice is one node's own: the log gets the names of the keys. One thread at a time.</para>
 /// </remarks>
 /// <param name="uses">Null: only the last write of each key is known.</param>
-internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyUses? uses, Random random)
+/// <param name="scope">The keys under the limit; null: all.</param>
+internal sealed class EvictionChoice(Store store, EvictionPolicy policy, KeyUses? uses, Random random, SweepScope? scope = null)
 {
     /// <summary>One in so many keys is below the threshold.</summary>
     private const int VictimShare = 4;
@@ -34,9 +35,9 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
     /// <summary>A walk begins with a seek, so it looks for so many keys at least.</summary>
     private const int CandidatesMin = 128;
 
-    private readonly EvictionOrder _order = settings.Policy.Order;
-    private readonly bool _evictsAnyKey = settings.Policy.EvictsAnyKey;
-    private readonly KeySweep _sweep = new(onlyExpiring: !settings.Policy.EvictsAnyKey, isByExpiry: settings.Policy.Order == EvictionOrder.SoonestExpiry);
+    private readonly EvictionOrder _order = policy.Order;
+    private readonly bool _evictsAnyKey = policy.EvictsAnyKey;
+    private readonly KeySweep _sweep = new(onlyExpiring: !policy.EvictsAnyKey, isByExpiry: policy.Order == EvictionOrder.SoonestExpiry, scope);
 
     // The least valuable first. A key stays until it is gone, or has risen above the threshold.
     private readonly List<Candidate> _candidates = [];

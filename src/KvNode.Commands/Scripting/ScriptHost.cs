@@ -305,6 +305,18 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         }
     }
 
+    private void RunWrite(WriteCommand command, ref WriteContext cx)
+    {
+        if (state.FullNamespaces is { } full)
+        {
+            full.Run(command, ref cx);
+        }
+        else
+        {
+            state.Space.Run(command, ref cx);
+        }
+    }
+
     private void Run(CommandSpec spec, CommandArgs args)
     {
         LastCallSteps += (args.Count - 1L) * (spec is WriteCommand ? spec.Group.WriteSteps : ReadSteps);
@@ -326,7 +338,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                         IsInScript = true,
                     };
                     _reply.BeginWrite();
-                    state.Space.Run(write, ref writing);
+                    RunWrite(write, ref writing);
                     _ = _reply.TryEndWrite();
                     if (write.Flags.HasFlag(CommandFlags.PubSub))
                     {

@@ -201,6 +201,7 @@ internal sealed class ScriptRunner : IFeature
         used?.Walked = host.Walked;
         NoteSlots(script, args, scope, host.Slots, reply);
         var isVoid = table is not null && IsVoidInShard(host, used, level, isLogged: writes is not null, ref outcome);
+        isVoid = isVoid || (writes is not null && IsOutOfSpace(ref outcome));
         if (isVoid || outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect)
         {
             writes?.UndoTo(host.Mark);
@@ -214,6 +215,19 @@ internal sealed class ScriptRunner : IFeature
 
         view.Database = database;
         End(host, args, outcome, reply, isForFront: isInOneSlot && used is null);
+    }
+
+    /// <param name="outcome">Gets the reply for the client.</param>
+    /// <returns>True when the script has stored too much in a full namespace, and the caller must take its writes back.</returns>
+    private bool IsOutOfSpace(ref ScriptOutcome outcome)
+    {
+        if (outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect || _state.FullNamespaces?.Exceeded is not { } name)
+        {
+            return false;
+        }
+
+        outcome = outcome with { Reply = [(byte)'-', .. SpaceNeed.Refusal(name), .. "\r\n"u8] };
+        return true;
     }
 
     private static ScriptSettings SettingsOf(ClusterSettings ofCluster, MemoryBound memory, ScriptUse? used, int level, int seed)

@@ -351,6 +351,9 @@ internal sealed record ClusterSettings
     /// <summary>Several applications share the cluster. It is false below cluster level 7.</summary>
     public bool HasNamespaces => Namespaces.All.Count > 0;
 
+    /// <summary>The cluster or one of its namespaces has a <c>maxmemory</c>.</summary>
+    public bool HasLimits => MaxMemoryBytes > 0 || Namespaces.HasLimits;
+
     /// <summary>The <see cref="Rows"/>, and one for each namespace.</summary>
     public IEnumerable<ClusterSetting> PresentRows => RowsWith(Namespaces.All.Select(static space => space.SettingName));
 

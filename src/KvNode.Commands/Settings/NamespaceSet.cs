@@ -73,17 +73,20 @@ internal sealed class NamespaceSet
             : null;
     }
 
+    /// <returns>A namespace that is new, defined otherwise, or gone; null: there is none.</returns>
+    public static Namespace? FindChanged(ClusterSettings before, ClusterSettings after) => after.Namespaces._all.Concat(before.Namespaces._all)
+        .FirstOrDefault(space => before.Namespaces.Find(space.Name)?.Text != after.Namespaces.Find(space.Name)?.Text);
+
     public Namespace? Find(string name) => Array.Find(_all, space => space.Name == name);
+
+    /// <param name="group">A position in the <see cref="Groups"/>, or <see cref="KeyGroups.Rest"/>.</param>
+    public string NameOf(int group) => group == KeyGroups.Rest ? Namespace.Other : _all[group].Name;
 
     /// <returns>Null: the key belongs to <see cref="Namespace.Other"/>.</returns>
     public Namespace? Of(int database, ReadOnlySpan<byte> key) => Groups.Find(database, key) is >= 0 and var at ? _all[at] : null;
 
     /// <returns>The namespace whose limit and policy apply to the key; null: those of <see cref="Namespace.Other"/> do.</returns>
     public Namespace? LimitOf(int database, ReadOnlySpan<byte> key) => Groups.FindLimited(database, key) is >= 0 and var at ? _all[at] : null;
-
-    public bool IsSameAs(NamespaceSet other) => ReferenceEquals(this, other) || _all.Select(Describe).SequenceEqual(other._all.Select(Describe));
-
-    private static (string, string) Describe(Namespace space) => (space.Name, space.Text);
 
     private static (ClusterSettings? Changed, string Problem) Change(ClusterSettings settings, string name, string text)
     {

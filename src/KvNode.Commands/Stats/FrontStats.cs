@@ -15,6 +15,9 @@ internal sealed class FrontStats
     /// <summary>The keys of the other shards when they were last asked, by database.</summary>
     public IReadOnlyDictionary<int, KeyspaceCounts> KeysElsewhere { get; set; } = new Dictionary<int, KeyspaceCounts>();
 
+    /// <summary>The same for their namespaces.</summary>
+    public IReadOnlyList<NamespaceLine> NamespacesElsewhere { get; set; } = [];
+
     /// <summary>The shards that did not answer then. Their keys count as they did before, or not at all.</summary>
     public int UncountedShards { get; set; }
 

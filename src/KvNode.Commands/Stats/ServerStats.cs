@@ -118,6 +118,8 @@ internal sealed class ServerStats
 
     public ErrorCounts Errors { get; } = new();
 
+    public NamespaceStats Namespaces { get; } = new();
+
     public EntryStats Entries { get; } = new();
 
     public CommandLog SlowLog { get; } = new();
@@ -230,6 +232,7 @@ internal sealed class ServerStats
         KeyUses = settings.OrderOfUses == EvictionOrder.None ? null
             : KeyUses is { } uses && uses.CountsFrequency == countsFrequency ? uses
             : new KeyUses(countsFrequency, hasReads: () => HasReadsToReport?.Invoke());
+        Namespaces.KeepOnly(settings.Namespaces);
         _settings = settings;
     }
 
@@ -239,6 +242,7 @@ internal sealed class ServerStats
         ExpiredBefore = expiredKeys;
         _ = Interlocked.Exchange(ref EvictedKeys, 0);
         _ = Interlocked.Exchange(ref CrossSlotCommands, 0);
+        Namespaces.Clear();
         Front.Clear();
         Forecast.Clear();
         _ = Interlocked.Exchange(ref FullSyncs, 0);

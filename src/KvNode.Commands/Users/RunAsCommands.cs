@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
@@ -91,7 +92,7 @@ internal static class RunAsCommands
     {
         while (command.Name is "AS" or "AS_RO" or "NOSPACE" or "ONESLOT" or "ONESLOT_RO")
         {
-            args = args.From(command.Name is "AS" or "AS_RO" ? CommandAt : 1);
+            args = args.From(InnerAt(command, args));
             command = command is ReadCommand ? FindRead(args) : Find(args);
         }
 
@@ -117,8 +118,40 @@ internal static class RunAsCommands
         Run(ref cx, command, args, user, cx.HasNoSpace, cx.IsInOneSlot);
     }
 
+    private static int InnerAt(CommandSpec command, CommandArgs args) => command.Name switch
+    {
+        "AS" or "AS_RO" => CommandAt,
+        "NOSPACE" when FullNamespaces.AreNamedBy(args) => FullNamespaces.CommandAt,
+        _ => 1,
+    };
+
+    private static void RunBesideFullNamespaces(ref WriteContext cx)
+    {
+        var args = cx.Args.From(FullNamespaces.CommandAt);
+        var full = cx.State.FullNamespaces = new FullNamespaces(cx.State.Settings.Namespaces, cx.Args);
+        try
+        {
+            Run(ref cx, Find(args), args, cx.User, hasNoSpace: false, cx.IsInOneSlot);
+        }
+        finally
+        {
+            cx.State.FullNamespaces = null;
+        }
+
+        if (full.Exceeded is { } name && ClientInfo.Behind(cx.Reply) is not null)
+        {
+            cx.Stats?.Namespaces.CountRefusal(name);
+        }
+    }
+
     private static void RunWithoutSpace(ref WriteContext cx)
     {
+        if (cx.Level >= ClusterLevel.Seventh && FullNamespaces.AreNamedBy(cx.Args))
+        {
+            RunBesideFullNamespaces(ref cx);
+            return;
+        }
+
         var args = cx.Args.From(1);
         Run(ref cx, Find(args), args, cx.User, hasNoSpace: true, cx.IsInOneSlot);
     }

@@ -125,13 +125,10 @@ internal interface INodeControl : IFeatureHost
     /// <summary>Null: the node has no engine, so each pause is its own.</summary>
     ClusterPause? ClusterPause => null;
 
-    /// <summary><see cref="IFeatureHost.IsFull"/> may be outdated. Cheap.</summary>
-    bool IsSizeUnsettled => false;
+    /// <summary>Null: the node enforces none.</summary>
+    Execution.SizeLimits? SizeLimits => null;
 
-    /// <summary>Ends when it is up to date.</summary>
-    Task SettleSizeAsync() => Task.CompletedTask;
-
-    /// <inheritdoc cref="Execution.SizeLimit.RoomBytes"/>
+    /// <inheritdoc cref="Execution.SizeLimits.RoomBytes"/>
     long RoomBytes => long.MaxValue;
 
     /// <inheritdoc cref="Execution.SizeLimit.UnevictableBytes"/>

@@ -51,7 +51,10 @@ internal static class InfoReport
         var isExact = IsWanted("Keyspace", isInDefault: false, wanted);
         var cluster = Section("Cluster", (to, control) => NodeInfo.Cluster(to, control, showsCluster: control.IsClusterMode && !isBalancerPort));
         var keyspace = Section("Keyspace", (to, control) => NodeInfo.Keyspace(to, control, isExact, elsewhere));
-        return Write(node, [.. BeforeFeatures, .. ofPort, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures, cluster, keyspace], wanted);
+        var ofOthers = elsewhere is null ? [] : node.Stats.Front.NamespacesElsewhere;
+        InfoSection[] namespaces = node.Stats.Settings.HasNamespaces ? [Section("Namespaces", (to, control) => NamespaceReport.WriteInfo(to, control, ofOthers))] : [];
+        var ofFeatures = node.State.Features.SelectMany(static feature => feature.InfoSections);
+        return Write(node, [.. BeforeFeatures, .. ofPort, .. ofFeatures, .. AfterFeatures, cluster, .. namespaces, keyspace], wanted);
     }
 
     /// <summary>The same, out of these sections.</summary>

@@ -1,5 +1,5 @@
+using System.Text;
 using KvNode.Commands.Keys;
-using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
@@ -8,11 +8,18 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
-/// <summary>The leader's work beyond <c>maxmemory</c>: it deletes as many of the keys that the policy names as the excess asks for.</summary>
-/// <remarks>The deletions go through the log, and each names the revision of its key. A key that has changed since stays.</remarks>
-/// <param name="state">A cluster that follows a Redis evicts nothing, because it must have all keys of its source.</param>
-/// <param name="isPaused">CLIENT PAUSE holds writes, so no key is evicted, as in Redis.</param>
-internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats, ClusterState? state, Func<bool>? isPaused)
+/// <summary>The parts of a node that all its limits share.</summary>
+/// <param name="State">A cluster that follows a Redis evicts nothing, because it must have all keys of its source.</param>
+/// <param name="IsPaused">CLIENT PAUSE holds writes, so no key is evicted, as in Redis.</param>
+internal sealed record EvictionParts(Store Store, IConsensusEngine Engine, Proposer Proposer, ServerStats Stats, ClusterState? State = null, Func<bool>? IsPaused = null)
+{
+    /// <summary>Only one thread at a time may sweep a store.</summary>
+    public Lock Sweeping { get; } = new();
+}
+
+/// <summary>The leader's work beyond one limit: it deletes as many of the keys that the policy names as the excess asks for.</summary>
+/// <remarks>The deletions go through the log, and each names the revision and the namespace of its key. A key that has changed since stays.</remarks>
+internal sealed class Evictor(EvictionParts parts, Func<SizeRule> presentRule)
 {
     private const int KeysAtOnce = 1000;
 
@@ -26,15 +33,16 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     private int _isBusy;
     private long _restsUntilMs;
     private long _keyBytes = 256;
-    private (EvictionChoice Choice, string Policy, KeyUses? Uses, ulong Term)? _chosen;
+    private (EvictionChoice Choice, SizeRule Rule, KeyUses? Uses, ulong Term)? _chosen;
 
-    private bool IsWanted => stats.Settings is { MaxMemoryBytes: > 0 } settings && store.Size.IsExact && store.Size.BytesUnder(settings.MaxMemoryBytes) > settings.MaxMemoryBytes
-        && EvictableBytes(settings) > 0 && engine.Status.Role == RaftRole.Leader && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs)
-        && isPaused?.Invoke() != true;
+    private LiveSize Size => parts.Store.Size;
+
+    private bool IsWanted => presentRule() is var rule && ExcessOf(rule) > 0 && EvictableBytes(rule) > 0 && parts.Engine.Status.Role == RaftRole.Leader
+        && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs) && parts.IsPaused?.Invoke() != true;
 
     /// <summary>The bytes of the keys that the policy may evict, with their part of the indexes.</summary>
-    public long EvictableBytes(ClusterSettings settings) => !settings.Policy.Evicts || state is { IsReadOnly: true } ? 0
-        : (long)(store.Size.KeyWeight * (settings.Policy.EvictsAnyKey ? store.Size.KeyBytes : store.Size.ExpiringBytes));
+    public long EvictableBytes(SizeRule rule) => !rule.Policy.Evicts || parts.State is { IsReadOnly: true } ? 0
+        : (long)(KeyWeightOf(rule) * (rule.Policy.EvictsAnyKey ? rule.Size.KeyBytes : rule.Size.ExpiringBytes));
 
     /// <summary>Begins to evict if that is due. Returns at once; any thread.</summary>
     public void Wake()
@@ -45,12 +53,17 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
         }
     }
 
+    private long ExcessOf(SizeRule rule) => rule is { BytesMax: > 0, IsExact: true } ? Size.BytesUnder(rule.Size, rule.BytesMax) - rule.BytesMax : 0;
+
+    /// <summary>The records of search indexes count under <c>other</c>.</summary>
+    private double KeyWeightOf(SizeRule rule) => rule.Group == KeyGroups.Rest ? Size.KeyWeight : 1;
+
     private async Task RunAsync()
     {
         var rests = true;
         try
         {
-            rests = !await EvictAsync(stats.Settings);
+            rests = !await EvictAsync();
         }
         catch (ObjectDisposedException)
         {
@@ -71,26 +84,32 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     }
 
     /// <returns>False when no key can be evicted now.</returns>
-    private async Task<bool> EvictAsync(ClusterSettings settings)
+    private async Task<bool> EvictAsync()
     {
-        store.Size.Expire(engine.TimeMs, settings.MaxMemoryBytes);
-        var excess = store.Size.BytesUnder(settings.MaxMemoryBytes) - settings.MaxMemoryBytes;
-        if (excess <= 0 || settings is not { MaxMemoryBytes: > 0, Policy.Evicts: true })
+        var rule = presentRule();
+        Size.Expire(parts.Engine.TimeMs, rule.BytesMax, rule.Size);
+        var excess = ExcessOf(rule);
+        if (excess <= 0 || !rule.Policy.Evicts || !ReferenceEquals(rule, presentRule()))
         {
             return true;
         }
 
-        excess = (long)Math.Ceiling((excess + Math.Min(settings.MaxMemoryBytes / AheadShare, AheadBytesMax)) / store.Size.KeyWeight);
-        var choice = ChoiceOf(settings);
-        var keys = choice.Choose((int)Math.Min((excess / _keyBytes) + 1, KeysAtOnce));
+        excess = (long)Math.Ceiling((excess + Math.Min(rule.BytesMax / AheadShare, AheadBytesMax)) / KeyWeightOf(rule));
+        var choice = ChoiceOf(rule);
+        IReadOnlyList<ExpiringKey> keys;
+        lock (parts.Sweeping)
+        {
+            keys = choice.Choose((int)Math.Min((excess / _keyBytes) + 1, KeysAtOnce));
+        }
+
         if (keys.Count == 0)
         {
             return false;
         }
 
         var count = CountVictims(keys, excess);
-        var deletions = new Deletions(count, stats);
-        deletions.Propose(proposer, keys);
+        var deletions = new Deletions(count, parts.Stats);
+        deletions.Propose(parts.Proposer, keys, rule.Group == KeyGroups.Rest ? [] : Encoding.ASCII.GetBytes(rule.Name));
         var isTaken = await deletions.Done;
         choice.Drop(isTaken ? count : 0);
         return isTaken;
@@ -100,7 +119,7 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     private int CountVictims(IReadOnlyList<ExpiringKey> keys, long excess)
     {
         var (count, bytes) = (0, 0L);
-        using var view = store.OpenView();
+        using var view = parts.Store.OpenView();
         for (; count < keys.Count && bytes < excess; count++)
         {
             if (count % KeyspaceView.ExpectedKeysMax == 0)
@@ -128,12 +147,13 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
         view.FetchExpected();
     }
 
-    private EvictionChoice ChoiceOf(ClusterSettings settings)
+    private EvictionChoice ChoiceOf(SizeRule rule)
     {
-        var (uses, term) = (stats.KeyUses, engine.Status.Term);
-        if (_chosen is not { } chosen || chosen.Policy != settings.Policy.Name || chosen.Uses != uses || chosen.Term != term)
+        var (uses, term) = (parts.Stats.KeyUses, parts.Engine.Status.Term);
+        if (_chosen is not { } chosen || !ReferenceEquals(chosen.Rule, rule) || chosen.Uses != uses || chosen.Term != term)
         {
-            _chosen = chosen = (new EvictionChoice(store, settings, uses, Random.Shared), settings.Policy.Name, uses, term);
+            var scope = new SweepScope(rule.Parts.Groups, rule.Group);
+            _chosen = chosen = (new EvictionChoice(parts.Store, rule.Policy, uses, Random.Shared, scope), rule, uses, term);
         }
 
         return chosen.Choice;
@@ -152,7 +172,7 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
 
         public override int Database => _database;
 
-        public void Propose(Proposer proposer, IReadOnlyList<ExpiringKey> keys)
+        public void Propose(Proposer proposer, IReadOnlyList<ExpiringKey> keys, byte[] space)
         {
             using var command = new RespWriter();
             var lane = proposer.Lane();
@@ -162,7 +182,7 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
                 for (var i = 0; i < count; i++)
                 {
                     command.Truncate(0);
-                    EvictionCommands.Write(command, keys[i]);
+                    EvictionCommands.Write(command, keys[i], space);
                     _database = keys[i].Database;
                     lane.AddWrite(this, command.Written);
                 }

@@ -399,6 +399,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     private void NoteLookups(ClusterSettings settings)
     {
         store.Size.CountsWrites = settings.MaxMemoryBytes > 0;
+        store.Size.Groups = settings.Namespaces.Groups;
 
         // The loops read this cache line for each write.
         if (store.IsWatcherReading != executor.State.HasFeeds || store.Size.HasIndexes != executor.State.HasIndexes)

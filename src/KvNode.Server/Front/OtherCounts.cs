@@ -2,12 +2,13 @@ using KvNode.Commands.Stats;
 
 namespace KvNode.Server.Front;
 
-/// <summary>Asks the other shards for the numbers of their keys, which INFO adds to those of this one. Any thread.</summary>
+/// <summary>Asks the other shards for the numbers of their keys and namespaces, which INFO adds to those of this one. Any thread.</summary>
 /// <remarks>Client libraries send INFO when they connect. So it never fails for another shard: one that is down keeps its last counts.</remarks>
 internal sealed class OtherCounts(Fronts fronts)
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<ulong, DatabaseCounts[]> _byShard = [];
+    private readonly Dictionary<ulong, NamespaceLine[]> _namespacesByShard = [];
     private Task _recent = Task.CompletedTask;
     private long _recentBeganMs = long.MinValue / 2;
 
@@ -36,6 +37,7 @@ internal sealed class OtherCounts(Fronts fronts)
         await Task.Yield();
         var others = fronts.Routes.Others.ToArray();
         ulong[] asked = [.. others.Where(static shard => !shard.IsFailed).Select(static shard => shard.Id)];
+        var namespaces = fronts.Services.Stats.Settings.HasNamespaces ? FetchNamespacesAsync(asked, timeout) : Task.CompletedTask;
         var replies = await fronts.Calls.AskEachAsync(asked, ChannelWords.Encode(ChannelWords.Counts, ChannelWords.Of(isExact ? 1UL : 0)), timeout);
         lock (_lock)
         {
@@ -47,6 +49,22 @@ internal sealed class OtherCounts(Fronts fronts)
             fronts.Services.Stats.Front.UncountedShards = others.Length - replies.Count(static reply => reply is not null);
             fronts.Services.Stats.Front.KeysElsewhere = others.SelectMany(shard => _byShard.GetValueOrDefault(shard.Id) ?? [])
                 .AggregateBy(static line => line.Database, new KeyspaceCounts(0, 0, 0, 0), static (sum, line) => sum.Add(line.Counts)).ToDictionary();
+        }
+
+        await namespaces;
+    }
+
+    private async Task FetchNamespacesAsync(ulong[] asked, TimeSpan timeout)
+    {
+        var replies = await fronts.Calls.AskEachAsync(asked, ChannelWords.Encode(ChannelWords.Namespaces), timeout);
+        lock (_lock)
+        {
+            foreach (var (shard, reply) in asked.Zip(replies).Where(static answer => answer.Second is not null))
+            {
+                _namespacesByShard[shard] = NamespacesReply.Read(reply);
+            }
+
+            fronts.Services.Stats.Front.NamespacesElsewhere = [.. fronts.Routes.Others.SelectMany(shard => _namespacesByShard.GetValueOrDefault(shard.Id) ?? [])];
         }
     }
 }

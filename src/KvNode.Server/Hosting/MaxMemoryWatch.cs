@@ -14,6 +14,7 @@ internal sealed class MaxMemoryWatch(ILogger log)
 
     // A queue at the limit is full and has room in turn, many times a second.
     private readonly LogRateLimiter _refusalLines = new(TimeSpan.FromMinutes(1), TimeProvider.System);
+    private readonly HashSet<string> _fullNamespaces = new(StringComparer.Ordinal);
     private long _refusals;
     private bool _hasWarned;
     private bool _hasLoggedRefusal;
@@ -22,6 +23,12 @@ internal sealed class MaxMemoryWatch(ILogger log)
     public void Poll(INodeControl node)
     {
         var settings = node.Stats.Settings;
+        if (settings.Namespaces.HasLimits)
+        {
+            PollNamespaces(node);
+            return;
+        }
+
         var (limit, bytes) = (settings.MaxMemoryBytes, node.UnevictableBytes);
         var refusals = node.Stats.Errors.OutOfMemory;
         var isRefusing = node.IsFull || (limit > 0 && refusals > _refusals);
@@ -46,5 +53,18 @@ internal sealed class MaxMemoryWatch(ILogger log)
             _hasWarned = true;
             Log.MaxMemoryNear(log, bytes, limit, settings.Policy.Name);
         }
+    }
+
+    private void PollNamespaces(INodeControl node)
+    {
+        _refusals = node.Stats.Errors.OutOfMemory;
+        var rules = (node.SizeLimits?.Present.All ?? []).Where(static limit => limit.IsFull).Select(static limit => limit.Rule).ToList();
+        if (rules.Find(rule => !_fullNamespaces.Contains(rule.Name)) is { } full && _refusalLines.TryLog(out _))
+        {
+            _ = _fullNamespaces.Add(full.Name);
+            Log.NamespaceFull(log, full.Name, full.BytesMax, full.Policy.Name);
+        }
+
+        _fullNamespaces.IntersectWith(rules.Select(static rule => rule.Name));
     }
 }

@@ -61,6 +61,7 @@ internal static class MemberQuestions
             new(CursorPages.Question, state.Feature<SearchFeature>().Pages.Answer),
             new(ReadLog.Report, reads => ReadReports.Take(store, executor.Stats.KeyUses, reads)),
             new(MemberSize.Question, _ => MemberSize.Encode(store)),
+            new(MemberSize.NamespaceQuestion, name => MemberSize.Encode(store, control()?.SizeLimits, name)),
             new(MemberCompaction.Question, _ => compaction.Answer().Encode()),
             new(StartupWatch.Question, _ => startup.Answer()),
             new(LineSurvey.Question, argument => lines?.Answer(argument) ?? []),

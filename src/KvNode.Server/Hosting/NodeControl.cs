@@ -117,19 +117,17 @@ internal sealed class NodeControl(
 
     public string ConfigFile { get; init; } = "";
 
-    public SizeLimit? SizeLimit { get; init; }
+    public SizeLimits? SizeLimits { get; init; }
 
     public int ValueBytesMax { get; set; } = (int)CommandLimits.ValueBytes.Default;
 
-    public bool IsFull => SizeLimit is { IsFull: true };
+    public bool IsFull => SizeLimits is { AreSet: true, Present.Other.IsFull: true };
 
-    public bool IsSizeUnsettled => SizeLimit is { IsUnsettled: true };
+    public long RoomBytes => SizeLimits?.RoomBytes ?? long.MaxValue;
 
-    public Task SettleSizeAsync() => SizeLimit?.SettleAsync() ?? Task.CompletedTask;
+    public long UnevictableBytes => SizeLimits?.Present.Other.UnevictableBytes ?? 0;
 
-    public long RoomBytes => SizeLimit?.RoomBytes ?? long.MaxValue;
-
-    public long UnevictableBytes => SizeLimit?.UnevictableBytes ?? 0;
+    public bool IsFullUnder(byte[] prefix) => SizeLimits?.IsFullUnder(prefix) == true;
 
     public long DatasetBytes => store.Size.IsCounted ? store.Size.Bytes : store.LiveBytes;
 

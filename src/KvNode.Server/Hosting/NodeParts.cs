@@ -333,7 +333,7 @@ internal sealed class NodeParts
             BackupSource = () => NodeControl.LeaseSnapshot(Machine, Options.DataDirectory),
             IsDebugAllowed = Options.IsDebugAllowed,
             ConfigFile = Options.ConfigFile,
-            SizeLimit = new SizeLimit(Store, Engine, proposer, Stats, Executor.State, isPaused: () => _pause.Holds(writes: true)),
+            SizeLimits = new SizeLimits(new EvictionParts(Store, Engine, proposer, Stats, Executor.State, IsPaused: () => _pause.Holds(writes: true)), Executor.Credit),
             Pause = _pause,
             ClusterPause = new ClusterPause(Engine, _pause, () => new WriteDrain(Clients, proposer, Engine).IsOver, TimeSpan.FromMilliseconds(Options.LeaderWaitMs)),
             ValueBytesMax = Options.MaxValueBytes,

@@ -201,7 +201,7 @@ internal sealed class ServingNode : Node
         }
     }
 
-    private void CheckSize() => _ = Parts.Control!.SizeLimit?.CheckAsync();
+    private void CheckSize() => _ = Parts.Control!.SizeLimits?.CheckAsync();
 
     private void ConfirmLogins()
     {

@@ -190,6 +190,7 @@ internal static class Metrics
         text.Gauge("kvnode_maxmemory_unevictable_bytes", "The data that maxmemory-policy cannot evict; 0 without a limit.", node.UnevictableBytes);
         text.Gauge("kvnode_maxmemory_reached", "1 while writes that need space get -OOM.", node.IsFull ? 1 : 0);
         text.Counter("kvnode_maxmemory_refusals_total", "Replies that were -OOM.", node.Stats.Errors.OutOfMemory);
+        NamespaceReport.WriteMetrics(text, node);
     }
 
     /// <summary>An age that is not known is left out, because 0 would look healthy.</summary>

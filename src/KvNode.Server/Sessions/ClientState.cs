@@ -218,6 +218,11 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         }
 
         var isScript = spec is WriteCommand { Cost.AppliesSlowly: true, KeyRules.CountAt: > 0 };
+        if (isScript && _services.Stats.Settings.Namespaces.HasLimits)
+        {
+            return NamespaceCheck.LogFormOfScript(_services, this, spec, args, form);
+        }
+
         return isScript && _services.Node.IsFull ? RunAsCommands.WithoutSpace(form is null ? args : CommandReader.Parse(form)) : form;
     }
 

@@ -142,7 +142,7 @@ internal static class Dispatcher
             }
 
             if (pass.Outstanding > Limits.OutstandingOperationsMax || connection.IsOverloaded || connection.Replies.KeptBytes > CommandLimits.ReplyChunkBytes
-                || sink.WrittenBytes > roomBytes || sink.Backlog.MustDrain)
+                || (sink.WrittenBytes > roomBytes && !RareChecks.TryLimitByKeys(ref pass)) || sink.Backlog.MustDrain)
             {
                 return pass.WaitFor(BackPressure.Wait);
             }

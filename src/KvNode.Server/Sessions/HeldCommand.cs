@@ -23,6 +23,9 @@ internal sealed class HeldCommand
     /// <summary>The command counts as a write for CLIENT PAUSE. Only <see cref="PauseCheck"/> sets it.</summary>
     public bool IsWrite { get; set; }
 
+    /// <summary>The limits that the command waits for. Only <see cref="NamespaceCheck"/> sets them.</summary>
+    public LimitSet AwaitedLimits { get; set; }
+
     public void Hold(scoped CommandArgs args, IWait wait, ReadCommand? admitted = null)
     {
         if (_bytes.Length < args.Raw.Length)

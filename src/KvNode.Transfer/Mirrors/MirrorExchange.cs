@@ -57,7 +57,7 @@ internal static class MirrorExchange
                 return null;
             }
 
-            if (step.Length > MirrorMessage.Words && cx.Node.IsFull && MirrorMessage.NeedsRoom(words))
+            if (step.Length > MirrorMessage.Words && cx.Node.IsFullUnder(words[0]) && MirrorMessage.NeedsRoom(words))
             {
                 cx.Reply.Error(RespError.OutOfMemory);
                 return null;

@@ -138,7 +138,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
     /// <exception cref="MirrorRefusedException">The keys have outgrown maxmemory, and no further ones may come.</exception>
     protected void RequireRoom()
     {
-        if (Host.IsFull)
+        if (Host.IsFullUnder(Present.Prefix))
         {
             throw new MirrorRefusedException("the keys of this site have outgrown maxmemory");
         }

@@ -64,8 +64,7 @@ internal sealed class MirrorsFeature : IFeature, ITies
             return null;
         }
 
-        var changed = after.Namespaces.All.Concat(before.Namespaces.All).FirstOrDefault(space => before.Namespaces.Find(space.Name)?.Text != after.Namespaces.Find(space.Name)?.Text);
-        return (changed?.SettingName ?? (before.Policy.Evicts ? "maxmemory" : "maxmemory-policy"),
+        return (NamespaceSet.FindChanged(before, after)?.SettingName ?? (before.Policy.Evicts ? "maxmemory" : "maxmemory-policy"),
             $"eviction would also delete the keys at the other site of {MirrorCalls.TieName(mirror.Prefix)}. "
             + "If both sites are caches, run RAFT MIRROR REMOVE and set the policy at both, and then add the mirror again");
     }

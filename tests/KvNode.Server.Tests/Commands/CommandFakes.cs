@@ -182,6 +182,10 @@ internal sealed class FakeNode : INodeControl
 
     public bool IsFull => false;
 
+    public Execution.SizeLimits? SizeLimits { get; set; }
+
+    public long RoomBytes => SizeLimits?.RoomBytes ?? long.MaxValue;
+
     public bool IsDebugAllowed { get; set; }
 
     public long DatasetBytes => 12_345;

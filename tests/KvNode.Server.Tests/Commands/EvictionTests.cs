@@ -336,7 +336,7 @@ public sealed class EvictionTests : IDisposable
     private EvictionChoice ChoiceOf(string policy, KeyUses? uses = null)
     {
         Assert.Equal("+OK\r\n", _runner.Run($"CONFIG SET maxmemory-policy {policy}"));
-        return new EvictionChoice(Store, ClusterSettings.Of(Store), uses, new Random(1));
+        return new EvictionChoice(Store, ClusterSettings.Of(Store).Policy, uses, new Random(1));
     }
 
     /// <summary>Deletes so many chosen keys. Each must exist, with the revision that the choice has named.</summary>

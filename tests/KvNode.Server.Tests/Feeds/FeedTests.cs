@@ -98,7 +98,7 @@ public sealed class FeedTests : IDisposable
         _ = _node.Run("MSET p:a 1 p:b 1", "CONFIG SET maxmemory-policy allkeys-lru") + _node.News();
         Assert.Equal(":0\r\n:1\r\n:1", _node.Run("EVICT f 2", "EVICT p:a 2", "DEL p:b"));
         Assert.Equal("evicted p:a, del p:b", _node.News());
-        Assert.Empty(new EvictionChoice(_node.Log.Store, ClusterSettings.Of(_node.Log.Store), uses: null, new Random(1)).Choose(9));
+        Assert.Empty(new EvictionChoice(_node.Log.Store, ClusterSettings.Of(_node.Log.Store).Policy, uses: null, new Random(1)).Choose(9));
     }
 
     [Theory]

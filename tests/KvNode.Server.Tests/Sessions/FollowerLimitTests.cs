@@ -12,12 +12,12 @@ public sealed class FollowerLimitTests : IDisposable
 
     private readonly LoneNode _leader = new();
     private readonly LoneNode _follower = new();
-    private readonly SizeLimit _limit;
+    private readonly SizeLimits _limits;
 
     public FollowerLimitTests()
     {
         var services = _follower.Services;
-        _limit = new SizeLimit(_follower.Store, services.Engine, services.Proposer, services.Stats);
+        _limits = new SizeLimits(new EvictionParts(_follower.Store, services.Engine, services.Proposer, services.Stats));
         _follower.Store.Size.CountsWrites = true;
         Set(_follower, "a", 2 * BytesMax);
         SetLimit(BytesMax);
@@ -87,7 +87,7 @@ public sealed class FollowerLimitTests : IDisposable
     public async Task ItAsksBeforeItRefusesUnderALoweredLimit()
     {
         SetLimit(10 * BytesMax);
-        await _limit.CheckAsync();
+        await _limits.Present.Other.CheckAsync();
         SetLimit(BytesMax);
         Assert.False(await IsFullAsync());
     }
@@ -118,7 +118,7 @@ public sealed class FollowerLimitTests : IDisposable
 
     private async Task<bool> IsFullAsync()
     {
-        await _limit.SettleAsync();
-        return _limit.IsFull;
+        await _limits.Present.Other.SettleAsync();
+        return _limits.Present.Other.IsFull;
     }
 }

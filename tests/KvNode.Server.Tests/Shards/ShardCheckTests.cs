@@ -279,7 +279,7 @@ public sealed class ShardCheckTests : IDisposable
         _shard.Set(SlotState.Imported);
         var store = _shard.Node.Store;
         store.Checkpoint();
-        Assert.Equal(["a"], new EvictionChoice(store, ClusterSettings.Of(store), uses: null, new Random(1)).Choose(2).Select(static key => Wire.Text(key.Key)));
+        Assert.Equal(["a"], new EvictionChoice(store, ClusterSettings.Of(store).Policy, uses: null, new Random(1)).Choose(2).Select(static key => Wire.Text(key.Key)));
         using var view = store.OpenView();
         Assert.Equal(":0\r\n", _shard.Write($"EVICT {{h}} {view.VersionOf("{h}"u8)}"));
     }

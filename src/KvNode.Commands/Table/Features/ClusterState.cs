@@ -149,6 +149,12 @@ internal sealed class ClusterState
     /// <inheritdoc cref="Renames"/>
     public SpreadRule SpreadKeys { get; private set; } = SpreadRule.Everything;
 
+    /// <summary>The settings as of the present write. The apply thread's.</summary>
+    public ClusterSettings Settings { get; private set; } = ClusterSettings.Default;
+
+    /// <summary>Null unless the present script's entry names some. The apply thread's.</summary>
+    public FullNamespaces? FullNamespaces { get; set; }
+
     /// <summary>The names that this node's flags ask for, until it knows that the cluster has them or others. Not replicated.</summary>
     public CommandRenames? PendingRenames { get; set; }
 
@@ -165,6 +171,7 @@ internal sealed class ClusterState
     {
         Budget = null;
         var settings = ClusterSettings.In(view);
+        Settings = settings;
         Renames = settings.Renames;
         Databases = settings.Databases;
         ReportedVersion = settings.ReportedVersion;
@@ -180,6 +187,7 @@ internal sealed class ClusterState
     public void TakeSettings(ClusterSettings settings, WriteView view, Channels channels, ServerStats? stats)
     {
         Budget = null;
+        Settings = settings;
         Renames = settings.Renames;
         Databases = settings.Databases;
         ReportedVersion = settings.ReportedVersion;

@@ -35,6 +35,9 @@ internal interface IFeatureHost
     /// <summary>The store has outgrown <c>maxmemory</c>: writes that need space are refused.</summary>
     bool IsFull { get; }
 
+    /// <summary>The same for some keys of database 0 with this prefix, which may have the limit of a namespace.</summary>
+    bool IsFullUnder(byte[] prefix) => IsFull;
+
     /// <summary>The longest value that this node stores.</summary>
     int ValueBytesMax { get; }
 

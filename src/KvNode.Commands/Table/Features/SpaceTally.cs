@@ -49,7 +49,9 @@ internal sealed class SpaceTally
     {
         if (IsLimited || command.Space == SpaceUse.Takes)
         {
-            RunAndCount(command, ref cx);
+            var (writtenBefore, replyAt) = (cx.Db.Meter.WrittenBytes, cx.Reply.Length);
+            command.RunAndNotify(ref cx);
+            Count(command, ref cx, writtenBefore, replyAt);
         }
         else
         {
@@ -57,11 +59,10 @@ internal sealed class SpaceTally
         }
     }
 
-    private void RunAndCount(WriteCommand command, ref WriteContext cx)
+    /// <summary>Counts a write that has run.</summary>
+    /// <param name="writtenBefore">The meter's written bytes before it.</param>
+    public void Count(WriteCommand command, ref WriteContext cx, long writtenBefore, int replyAt)
     {
-        var writtenBefore = cx.Db.Meter.WrittenBytes;
-        var replyAt = cx.Reply.Length;
-        command.RunAndNotify(ref cx);
         var writtenBytes = cx.Db.Meter.WrittenBytes - writtenBefore;
         var use = command.SpaceOf(cx.Args);
         if (use is SpaceUse.Adds or SpaceUse.Registers)

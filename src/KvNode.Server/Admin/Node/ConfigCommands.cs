@@ -66,7 +66,7 @@ internal static class ConfigCommands
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
             Check = static (args, reply) => OwnConfigCommands.NamesOwnSetting(args)
                 || (NamesOnlyChangeable(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null),
-            Routing = new() { Variant = args => OwnConfigCommands.NamesOwnSetting(args) ? ofNode : null, Crossing = Crossing.Settings },
+            Routing = new() { Variant = args => OwnConfigCommands.NamesOwnSetting(args) || NamespaceChange.IsNamedBy(args) ? ofNode : null, Crossing = Crossing.Settings },
             Event = KeyEvent.None,
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
                 || args.IsBehind(at, "rename-command"u8),

@@ -6,7 +6,8 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Server.Admin;
 
 /// <summary>The parts of CONFIG that concern one node: CONFIG REWRITE, and a CONFIG SET that names one of <see cref="IOwnSettings.Names"/>.</summary>
-/// <remarks>Such a CONFIG SET needs no leader, unless it also names settings of the cluster. These go to the log as a CONFIG SET of their own.</remarks>
+/// <remarks>Such a CONFIG SET needs no leader, unless it also names settings of the cluster. These go to the log as a CONFIG SET of their own.
+/// A CONFIG SET that names a namespace comes here too, for the check of <see cref="NamespaceChange"/>.</remarks>
 internal static class OwnConfigCommands
 {
     public const string NoFile = "The server is running without a config file";
@@ -38,7 +39,8 @@ internal static class OwnConfigCommands
         try
         {
             KeyValuePair<string, string>[] own = [.. pairs[true].Select(TextOf)];
-            await (cx.Control.OwnSettings ?? throw new SettingRefusedException(own[0].Key, "can't set immutable config")).ChangeAsync(own, ChangeClusterAsync);
+            await (own is [] ? ChangeClusterAsync()
+                : (cx.Control.OwnSettings ?? throw new SettingRefusedException(own[0].Key, "can't set immutable config")).ChangeAsync(own, ChangeClusterAsync));
             cx.Reply.Raw(answer);
         }
         catch (SettingRefusedException refused)
@@ -48,6 +50,11 @@ internal static class OwnConfigCommands
 
         async Task<bool> ChangeClusterAsync()
         {
+            if (ofCluster.Length > 0 && await Task.Run(() => NamespaceChange.FindEviction(cx.Node.Store, pairs[false])) is var (name, reason))
+            {
+                throw new SettingRefusedException(name, reason);
+            }
+
             answer = ofCluster.Length == 0 ? answer : await cx.RunAsync([cx.Args[0], cx.Args[1], .. ofCluster]);
             return answer is [(byte)'+', ..];
         }

@@ -25,6 +25,9 @@ internal sealed class WorkerCredit(CommandTable table) : IJobWatcher
         set => _isDiskShort = value;
     }
 
+    /// <summary>The same for a namespace that is over its limit, whose workers have the same credit.</summary>
+    public bool HasFullNamespace { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public TakenJobs Jobs { get; } = new();
 
     /// <summary>The credit for the jobs that were taken since the last <see cref="Settle"/>. Apply thread.</summary>
@@ -40,7 +43,7 @@ internal sealed class WorkerCredit(CommandTable table) : IJobWatcher
         EarnedBytes += TakenJobs.CreditFor((long)args.Raw.Length + reply.Length);
 
         // Libraries wait for their jobs, and a job may run for longer than the disk takes to fill. A job that stays stored needs no such care.
-        if (_isDiskShort || command.Wait is { LosesNothing: null })
+        if (_isDiskShort || HasFullNamespace || command.Wait is { LosesNothing: null })
         {
             Jobs.Add(args, reply);
         }

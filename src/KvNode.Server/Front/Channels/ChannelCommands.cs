@@ -44,6 +44,7 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
         Row(Keep, 2, "source. Loads a script that another shard has.", static async cx => cx.Reply.Raw(await cx.RunAsync(Of("SCRIPT"), Of("LOAD"), cx.Args[1]))),
         Row(State, 2, "kind. Returns a name and a value for each user or setting, or one for all functions.", DescribeStateAsync),
         Row(Counts, 2, "exact. Returns each database with its numbers of INFO keyspace.", CountKeysAsync),
+        Row(Namespaces, 1, "Returns each namespace with its numbers of INFO namespaces.", DescribeNamespacesAsync),
         Row(Outcomes, 5, "link channel offset index. Fences a broken link, and returns the replies to a channel's last writes.", cx => LostWrites.AnswerAsync(services, cx)),
         Row(Mark, 1, "Returns the position of the messages after the session's subscriptions.", missed.MarkAsync),
         Row(Missed, 2, "position. Returns the messages for the session's subscriptions from there on.", missed.FindAsync),
@@ -228,6 +229,12 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
 
     private static byte[] DigestOfFunctions(StoreReadView view) =>
         SHA256.HashData(CommandArgs.Encode([.. SystemDatabase.ReadAll(view, FunctionStore.LetterOfFunctions).SelectMany(static record => (byte[][])[record.Item1, record.Item2])]));
+
+    private async ValueTask DescribeNamespacesAsync(AsyncContext cx)
+    {
+        _ = await services.Engine.TryCatchUpAsync(ReadLevel.Linearizable);
+        NamespacesReply.Write(cx.Reply, NamespaceReport.LinesOf(services.Node));
+    }
 
     private async ValueTask CountKeysAsync(AsyncContext cx)
     {

@@ -71,6 +71,22 @@ internal readonly record struct DatabaseCounts(int Database, KeyspaceCounts Coun
     }
 }
 
+/// <summary>The reply of FRONT.NAMESPACES: <c>[ name, keys, bytes, maxmemory, evicted keys, refused writes, 1 while it counts or else 0, ... ]</c>.</summary>
+internal static class NamespacesReply
+{
+    private const int Fields = 7;
+
+    public static void Write(RespWriter reply, IEnumerable<NamespaceLine> lines) => WriteStrings(reply, [.. lines.SelectMany(static line =>
+        ((long[])[line.Keys, line.Bytes, line.MaxMemoryBytes, line.EvictedKeys, line.RefusedWrites, line.IsCounting ? 1 : 0])
+        .Select(static number => Of((ulong)number)).Prepend(Of(line.Name)))]);
+
+    public static NamespaceLine[] Read(ReadOnlySpan<byte> reply) => [.. (StringsIn(reply) ?? []).Chunk(Fields).Select(static words =>
+    {
+        var numbers = Array.ConvertAll(words[1..], static word => (long)NumberIn(word));
+        return new NamespaceLine(Encoding.ASCII.GetString(words[0]), numbers[0], numbers[1], numbers[2], Policy: "", numbers[3], numbers[4], IsCounting: numbers[5] != 0);
+    })];
+}
+
 /// <summary>The reply of FRONT.OUTCOMES: <c>[ 1 if the list is complete or else 0, offset, reply, ... ]</c>, with a pair for each write that has run.</summary>
 internal static class OutcomesReply
 {

@@ -23,6 +23,7 @@ internal static class ChannelWords
     public const string Keep = "FRONT.KEEP";
     public const string State = "FRONT.STATE";
     public const string Counts = "FRONT.COUNTS";
+    public const string Namespaces = "FRONT.NAMESPACES";
     public const string Outcomes = "FRONT.OUTCOMES";
     public const string Mark = "FRONT.MARK";
     public const string Missed = "FRONT.MISSED";

@@ -62,12 +62,14 @@ internal sealed class NodeCalls(FrontParts front) : IDisposable
     public async ValueTask ReportAsync(PendingCommand command)
     {
         var sections = InfoReport.WantedSections(command.Args);
-        if (front.Session.Info.IsAtBalancerPort && InfoReport.IsWanted("Keyspace", isInDefault: true, sections))
+        if (front.Session.Info.IsAtBalancerPort && Names(isInDefault: true))
         {
-            await front.Channels.WaitAsync(front.Fronts.Counts.RefreshAsync(isExact: InfoReport.IsWanted("Keyspace", isInDefault: false, sections)));
+            await front.Channels.WaitAsync(front.Fronts.Counts.RefreshAsync(isExact: Names(isInDefault: false)));
         }
 
         await front.ForwardAsync(new Request(), command.Raw);
+
+        bool Names(bool isInDefault) => InfoReport.IsWanted("Keyspace", isInDefault, sections) || InfoReport.IsWanted("Namespaces", isInDefault, sections);
     }
 
     public void Dispose() => _shardsChanged.Dispose();

@@ -1,11 +1,13 @@
 using KvNode.Commands.Settings;
+using KvNode.Server.Admin;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
 /// <summary>Finds the changes of a node's lines that must not reach the cluster because of its namespaces, and warns of them.</summary>
 /// <remarks>A node's lines may be sound by themselves and still contradict the cluster, as when CONFIG SET has defined an overlapping namespace.
 /// That must neither keep the node from starting nor hold back its other settings. The next start tries the refused lines again.</remarks>
-internal sealed class NamespaceLines(ILogger log)
+internal sealed class NamespaceLines(Store store, ILogger log)
 {
     private readonly HashSet<string> _warnings = new(StringComparer.Ordinal);
 
@@ -25,7 +27,7 @@ internal sealed class NamespaceLines(ILogger log)
         }
 
         var after = Apply(settings, changes.Where(change => !refused.Contains(change.Row.Name)));
-        if (NamespaceSet.FindProblem(settings, after) is var (name, reason))
+        if ((NamespaceSet.FindProblem(settings, after) ?? NamespaceChange.FindEviction(store, settings, after)) is var (name, reason))
         {
             // These settings depend on each other: a policy without its namespace would evict the keys that the namespace was to protect.
             refused.UnionWith(changes.Select(static change => change.Row.Name).Where(IsOfLimits));

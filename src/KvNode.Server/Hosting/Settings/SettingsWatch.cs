@@ -50,7 +50,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     public SettingsWatch(NodeOptions options, Store store, ClusterState state, ILogger log)
     {
         (_wanted, _store, _state, _log, _options) = (options.Wanted, store, state, log, options);
-        _namespaces = new NamespaceLines(log);
+        _namespaces = new NamespaceLines(store, log);
         var isNew = ClusterRecovery.IsNew(options.DataDirectory);
         _notes = new SettingNotes(options.DataDirectory, isNew);
         if (isNew)

@@ -1,11 +1,12 @@
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
 /// <summary>Refuses a write while the node is read-only, or beyond <c>maxmemory</c>. The size may be about to change: an eviction can be on its way,
 /// or a DEL can stand before the write in the same pipeline. Redis would have finished both. So the write first waits until the size has settled,
-/// and only then gets its answer.</summary>
+/// and only then gets its answer. In a cluster with limited namespaces, the <see cref="NamespaceCheck"/> applies all limits instead.</summary>
 internal sealed class NodeStateCheck : RareCheck, IWait
 {
     public override bool Supervises => true;
@@ -16,7 +17,7 @@ internal sealed class NodeStateCheck : RareCheck, IWait
     public override bool IsOn(Session session)
     {
         var services = session.Services;
-        return services.Node.IsFull || services.Node.IsSizeUnsettled || services.Executor.State.IsReadOnly;
+        return LimitOf(services) is { IsFull: true } or { IsUnsettled: true } || services.Executor.State.IsReadOnly;
     }
 
     public override Turn Run(ref Pass pass, CheckedCall call)
@@ -26,8 +27,8 @@ internal sealed class NodeStateCheck : RareCheck, IWait
             return call.Proceed(ref pass);
         }
 
-        var node = pass.Services.Node;
-        var maySizeChange = node.IsSizeUnsettled || (!pass.Direct && node.IsFull);
+        var limit = LimitOf(pass.Services);
+        var maySizeChange = limit is not null && (limit.IsUnsettled || (!pass.Direct && limit.IsFull));
         if (maySizeChange && !pass.HasWaitedFor(this) && pass.Client.WantsReplies && (TakesSpace(ref pass, row, call.Args) || IsScript(row)))
         {
             return pass.Hold(call.Args, this);
@@ -38,7 +39,7 @@ internal sealed class NodeStateCheck : RareCheck, IWait
             return Refuse(ref pass, row, call.Args, RespError.ReadOnlyReplica);
         }
 
-        if (node.IsFull && TakesSpace(ref pass, row, call.Args))
+        if (limit is { IsFull: true } && TakesSpace(ref pass, row, call.Args))
         {
             return Refuse(ref pass, row, call.Args, RespError.OutOfMemory);
         }
@@ -49,8 +50,11 @@ internal sealed class NodeStateCheck : RareCheck, IWait
     public async ValueTask WaitAsync(Session session)
     {
         await session.Gate.CatchUpAsync();
-        await session.Services.Node.SettleSizeAsync();
+        await (LimitOf(session.Services)?.SettleAsync() ?? Task.CompletedTask);
     }
+
+    private static SizeLimit? LimitOf(SessionServices services) =>
+        services.Node.SizeLimits is { AreSet: true, Present: { HasNamespaceLimits: false } present } ? present.Other : null;
 
     private static bool IsScript(CommandSpec spec) => spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting);
 

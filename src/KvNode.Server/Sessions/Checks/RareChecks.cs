@@ -18,6 +18,7 @@ internal static class RareChecks
         new UnknownPauseCheck(),
         new PauseCheck(),
         new NodeStateCheck(),
+        new NamespaceCheck(),
         new ReplicationCheck(),
         new MovesCheck(),
         new DamageCheck(),
@@ -32,6 +33,8 @@ internal static class RareChecks
 
     // A command that is held behind these has its true name already, which must not be translated a second time.
     private static readonly uint OfSentName = BitsOf(static check => check is StartupCheck or RenameCheck);
+
+    private static readonly uint OfNamespaces = BitsOf(static check => check is NamespaceCheck);
 
     public static RareCheck At(int position) => All[position];
 
@@ -50,6 +53,19 @@ internal static class RareChecks
 
         pass.Checks = checks;
         pass.IsSupervised = checks != 0 && (checks & Supervising) != 0;
+    }
+
+    /// <summary>The client's writes in flight might fill some limit. With limited namespaces that must hold up only the writes under that limit.</summary>
+    /// <returns>True: the <see cref="NamespaceCheck"/> looks at the keys of the remaining commands. False: the client must wait.</returns>
+    public static bool TryLimitByKeys(ref Pass pass)
+    {
+        if (pass.Services.Node.SizeLimits is not { Present.HasNamespaceLimits: true })
+        {
+            return false;
+        }
+
+        pass.Checks |= OfNamespaces;
+        return true;
     }
 
     /// <summary>Takes a command, under the name that its client has sent, through the checks and on to the gate.</summary>
