@@ -79,6 +79,14 @@ public sealed class NamespaceLimitTests : IAsyncLifetime
     }
 
     [Fact]
+    public void AUserWithoutTheRightLearnsNothingAboutAFullNamespace()
+    {
+        FillJobs();
+        Assert.Equal(("+OK", "+OK"), (Run("ACL SETUSER web on >secret ~web:* +@all"), Run("AUTH web secret")));
+        Assert.StartsWith("-NOPERM", Run("SET jobs:new 1"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void WorkersDrainAFullNamespaceWhileProducersAreRefused()
     {
         const string Job = "job 0123456789abcdef01234567";

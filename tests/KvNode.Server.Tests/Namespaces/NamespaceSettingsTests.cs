@@ -104,6 +104,12 @@ public sealed class NamespaceSettingsTests : IDisposable
         Assert.Equal(refused, string.Join(' ', names.Order(StringComparer.Ordinal)));
     }
 
+    [Theory]
+    [InlineData(ClusterLevel.Sixth, 1)]
+    [InlineData(ClusterLevel.Seventh, 3)]
+    public void APolicyWaitsForTheLevelOfTheNamespaceBesideIt(int level, int due) => Assert.Equal(
+        due, NamespaceLines.FindDue([(RowOf("maxmemory-policy"), "allkeys-lru"), (RowOf("namespace-jobs"), "db=1 maxmemory=1mb"), (RowOf("script-steps"), "5000")], level).Count);
+
     private static ClusterSetting RowOf(string name) => ClusterSettings.Find(Wire.Bytes(name))!;
 
     private string Set(params string[] words) => _runner.Run([.. ((string[])["CONFIG", "SET", .. words]).Select(Wire.Bytes)]);

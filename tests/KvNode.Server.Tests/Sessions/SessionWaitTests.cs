@@ -17,6 +17,7 @@ public sealed class SessionWaitTests
         ("DeferredWait", true, false),
         ("FetchWait", false, false),
         ("MovesCheck", true, false),
+        ("NamespaceCheck", true, true),
         ("NodeStateCheck", true, true),
         ("OutcomeWait", false, false),
         ("PauseCheck", true, true),

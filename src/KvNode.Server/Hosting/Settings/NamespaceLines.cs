@@ -11,6 +11,13 @@ internal sealed class NamespaceLines(Store store, ILogger log)
 {
     private readonly HashSet<string> _warnings = new(StringComparer.Ordinal);
 
+    /// <summary>The changes that the cluster level allows. While a namespace waits for its level, so do the limit and the policy from which it protects its keys.</summary>
+    public static List<(ClusterSetting Row, string Text)> FindDue(List<(ClusterSetting Row, string Text)> changes, int level)
+    {
+        var doLimitsWait = changes.Exists(change => change.Row.Level > level && IsOfLimits(change.Row.Name));
+        return changes.FindAll(change => change.Row.Level <= level && !(doLimitsWait && IsOfLimits(change.Row.Name)));
+    }
+
     /// <param name="settings">The cluster's present ones.</param>
     /// <returns>The names of the settings that stay as they are.</returns>
     public HashSet<string> FindRefused(ClusterSettings settings, List<(ClusterSetting Row, string Text)> changes)

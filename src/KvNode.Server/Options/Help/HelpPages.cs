@@ -63,7 +63,10 @@ internal sealed class HelpPages
         [
             new("Subcommands", subcommands),
             .. settings.GroupBy(static setting => setting.Group, StringComparer.Ordinal).Select(static group => new HelpGroup(group.Key, [.. group.Select(HelpEntry.Of)])),
-            new("Settings of the cluster", [.. ClusterLines.Rows.Select(HelpEntry.Of)]) { Note = "All nodes share them. `CONFIG SET` changes most of them while the nodes run." },
+            new("Settings of the cluster", [.. ClusterLines.Rows.Select(HelpEntry.Of)])
+            {
+                Note = "All nodes share them. `CONFIG SET` changes most of them while the nodes run. Each namespace is a further one, `namespace-NAME`.",
+            },
             RedisDirectives.Describe(),
             new("The program", [HelpFlag, new("--version", "", "Shows the name and the version."), .. HelpRequests.Entries]),
             new("Exit codes", [.. ExitCodes.Table.Select(static row => new HelpEntry($"{row.Code}", "", row.Meaning))]),

@@ -38,7 +38,7 @@ internal sealed class NamespaceCheck : RareCheck, IWait
         return FullNamespaces.LogForm(form is null ? args : CommandReader.Parse(form), allowance, names);
     }
 
-    public override bool IsOn(Session session) => session.Services.Node.SizeLimits is { AreNamespacesTight: true };
+    public override bool IsOn(Session session) => session.Services.Stats.Settings.Namespaces.HasLimits && session.Services.Node.SizeLimits is { AreNamespacesTight: true };
 
     public override Turn Run(ref Pass pass, CheckedCall call)
     {
@@ -57,19 +57,8 @@ internal sealed class NamespaceCheck : RareCheck, IWait
             return pass.Hold(call.Args, this);
         }
 
-        if (FindRefusing(ref pass, limits, writes, isExecute ? queued.Commands : call.Args.Raw) is not { IsEmpty: false } refusing)
-        {
-            return call.Proceed(ref pass);
-        }
-
-        var name = limits[refusing.First].Rule.Name;
-        var turn = Refuse(ref pass, row, call.Args, SpaceNeed.Refusal(name));
-        if (pass.Session.Held.Wait is null)
-        {
-            pass.Services.Stats.Namespaces.CountRefusal(name);
-        }
-
-        return turn;
+        var refusing = FindRefusing(ref pass, limits, writes, isExecute ? queued.Commands : call.Args.Raw);
+        return refusing.IsEmpty ? call.Proceed(ref pass) : RefuseAsFull(ref pass, row, call.Args, limits[refusing.First].Rule.Name);
     }
 
     public async ValueTask WaitAsync(Session session)
@@ -85,6 +74,24 @@ internal sealed class NamespaceCheck : RareCheck, IWait
         {
             await limits[tight.First].SettleAsync();
         }
+    }
+
+    /// <summary>The gate's errors come first. A client without the right learns nothing about the namespace, and a key of another shard is redirected.</summary>
+    private static Turn RefuseAsFull(ref Pass pass, CommandSpec row, CommandArgs args, string name)
+    {
+        var replyAt = pass.Reply.Length;
+        if (pass.Session.Gate.Admit(args, pass.Reply) is null)
+        {
+            return Dispatcher.EndRefused(ref pass, args[0], replyAt);
+        }
+
+        var turn = Refuse(ref pass, row, args, SpaceNeed.Refusal(name));
+        if (pass.Session.Held.Wait is null)
+        {
+            pass.Services.Stats.Namespaces.CountRefusal(name);
+        }
+
+        return turn;
     }
 
     /// <summary>A script that declares no key may write anywhere.</summary>

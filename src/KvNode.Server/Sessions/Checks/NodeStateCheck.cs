@@ -54,7 +54,7 @@ internal sealed class NodeStateCheck : RareCheck, IWait
     }
 
     private static SizeLimit? LimitOf(SessionServices services) =>
-        services.Node.SizeLimits is { AreSet: true, Present: { HasNamespaceLimits: false } present } ? present.Other : null;
+        services.Stats.Settings.MaxMemoryBytes > 0 && services.Node.SizeLimits?.Present is { HasNamespaceLimits: false } present ? present.Other : null;
 
     private static bool IsScript(CommandSpec spec) => spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting);
 
