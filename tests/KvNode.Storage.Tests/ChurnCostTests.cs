@@ -195,6 +195,36 @@ public sealed class ChurnCostTests : IDisposable
         });
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void NotEvenTheFirstWalkPassesARun(bool descending)
+    {
+        const int Items = 1000;
+        Write(static view => Put(view, 0, Items));
+        _store.Checkpoint();
+        using var before = _store.OpenView();
+        Write(view =>
+        {
+            var map = new Collection(view, Key, TestLayouts.OfMaps.Tag);
+            using (map.BeginRun(Collection.Member))
+            {
+                for (var i = 1; i < Items - 1; i++)
+                {
+                    map.DeleteKnown(Collection.Member, Name(descending ? Items - 1 - i : i));
+                }
+            }
+
+            map.Save();
+        });
+        using var after = _store.OpenView();
+        Assert.InRange(Steps(after, ofKeys: false), 2, DeadRun.StepsMin);
+        after.Database = 0;
+        Assert.Equal(Name(Items - 1), FirstName(after, rank: 1, descending: false));
+        Assert.Equal(Name(0), FirstName(after, rank: 1, descending: true));
+        Assert.Equal(Items, Steps(before, ofKeys: false));
+    }
+
     /// <summary>Now and then an item comes beyond the queue's end, or back among the deleted ones.</summary>
     [Theory]
     [InlineData(false)]

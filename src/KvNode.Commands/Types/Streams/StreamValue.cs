@@ -38,6 +38,9 @@ internal ref partial struct StreamValue : ICollectionValue
     // The first entry was deleted, and FirstId is only a bound until the next one is looked for.
     private bool _isFirstGone;
 
+    // No entry up to this id is left, so that search need not pass the trimmed ones again.
+    private StreamId _lastTrimmedId;
+
     public StreamValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, StreamType.Tag);
 
     /// <summary>The times of groups are by the state's clock. The ids of entries have wall time, because clients read and choose them.</summary>
@@ -132,6 +135,7 @@ internal ref partial struct StreamValue : ICollectionValue
         {
             FirstId = id;
             _isFirstGone = false;
+            _lastTrimmedId = default;
         }
 
         LastId = id;
@@ -183,7 +187,8 @@ internal ref partial struct StreamValue : ICollectionValue
             using var run = _items.BeginRun(EntryKind);
             for (removed = 0; removed < most && entries.MoveNext(); removed++)
             {
-                RemoveKnown(entries.Id);
+                _lastTrimmedId = entries.Id;
+                RemoveKnown(_lastTrimmedId);
             }
         }
 
@@ -254,7 +259,8 @@ internal ref partial struct StreamValue : ICollectionValue
     {
         if (_isFirstGone)
         {
-            FirstId = Length == 0 ? default : FirstOf(EntryKind, prefix: default, FirstId);
+            var from = _lastTrimmedId > FirstId ? _lastTrimmedId : FirstId;
+            FirstId = Length == 0 ? default : FirstOf(EntryKind, prefix: default, from);
             _isFirstGone = false;
         }
 

@@ -12,8 +12,8 @@ internal struct DeadRun(DeadStretches? stretches, int table, WalkMoment moment, 
     /// <summary>The same after a jump from the walk's edge. Each pop of a queue passes the records that the stretch lacks yet.</summary>
     public const int StepsAfterEdgeMin = 8;
 
-    // Few records are passed without the price of a search.
-    private const int StepsPerSearch = 4;
+    /// <summary>Few records are passed without the price of a search.</summary>
+    public const int StepsPerSearch = 4;
 
     private DeadName _first;
     private DeadName _last;

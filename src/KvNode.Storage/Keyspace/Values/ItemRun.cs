@@ -44,6 +44,7 @@ internal sealed class ItemRemoval(LayerStack layers)
                 continue;
             }
 
+            run.NoteDead(kind, name);
             if (!run.TryTake(kind, name))
             {
                 _waiting.Add(layers.Top, layers.Sequence, name);
@@ -63,6 +64,8 @@ internal sealed class ItemRemoval(LayerStack layers)
         {
             layers.DeleteRange(run.End(++layers.Sequence));
         }
+
+        run.EndStretch(layers.Top.Items, layers.Sequence);
     }
 
     private sealed class Run
@@ -71,6 +74,11 @@ internal sealed class ItemRemoval(LayerStack layers)
         private byte[] _first = [];
         private ArrayBufferWriter<byte>? _last;
         private long _taken;
+
+        // The ends of the run as a dead stretch. Walks pass its first few items without a search, so a short run copies no name.
+        private DeadName _firstDead;
+        private DeadName _lastDead;
+        private long _dead;
 
         public byte Kind { get; set; }
 
@@ -83,6 +91,36 @@ internal sealed class ItemRemoval(LayerStack layers)
         public bool HasTaken => _taken > 0;
 
         public bool Covers(byte kind) => kind == Kind || kind == Twins.Kind;
+
+        public void NoteDead(byte kind, ReadOnlySpan<byte> name)
+        {
+            if (kind != Kind || OnlyValue is not null || ++_dead < DeadRun.StepsPerSearch)
+            {
+                return;
+            }
+
+            _lastDead.Set(Tables.Items, name);
+            if (_dead == DeadRun.StepsPerSearch)
+            {
+                _firstDead.Set(Tables.Items, name);
+            }
+        }
+
+        /// <summary>Notes a long run as a dead stretch, so that not even the first walk passes its items.</summary>
+        public void EndStretch(BufferItems items, ulong sequence)
+        {
+            if (_dead >= DeadRun.StepsMin)
+            {
+                // The stretch against the run's direction is empty, and is dropped.
+                var moment = new WalkMoment(sequence, items.Added.Count, ClockMs: 0);
+                items.Dead.Learn(_firstDead.AtOrAbove(), _lastDead.End(), moment, _dead);
+                items.Dead.Learn(_lastDead.AtOrAbove(), _firstDead.End(), moment, _dead);
+            }
+
+            _firstDead.Clear();
+            _lastDead.Clear();
+            _dead = 0;
+        }
 
         /// <returns>True when the run's tombstone will delete the item.</returns>
         public bool TryTake(byte kind, ReadOnlySpan<byte> name)
