@@ -61,7 +61,8 @@ measure_queue() { # label limit
     measure kvnode "$1" redis_load "${port[kvnode]}" "$JOBS" -c 1 \
         eval "redis.call('LPUSH', KEYS[1], 'job') return redis.call('RPOP', KEYS[1])" 1 jobs:wait
     stop poll TERM
-    kill "$writer" && wait "$writer" || true
+    kill "$writer"
+    wait "$writer" || true
     end kvnode
 }
 
