@@ -71,6 +71,26 @@ public sealed class EditedLinesTests : IDisposable
     }
 
     [Fact]
+    public void ALineWithDatabasesWaitsForTheEndOfAHold()
+    {
+        const string Limited = "user ann on >a ~* db=3 +@all maxclients=5\n";
+        string[] held = ["--acl-file", FilePath, "--hold-cluster-level", "6"];
+        Restart(Admin + Ann, held);
+        Restart(Admin + Limited + "user ben on >b\n", held);
+        _ = _node!.LogWith("need cluster level 7");
+        Assert.Equal("+OK -ERR +OK +OK nil", Ask("AUTH main", "ACL LOAD", "AUTH ben b", "AUTH ann a", "GET k"));
+
+        Restart(text: null, "--acl-file", FilePath);
+        RedisServers.Until(() => Ask("AUTH ann a", "GET k", "SELECT 3", "GET k") == "+OK -NOPERM +OK nil", static () => "the line applies");
+
+        // A limit alone is an edit too.
+        Restart(Admin + Limited.Replace('5', '1'), "--acl-file", FilePath);
+        using var first = _node!.Connect();
+        Assert.Equal("+OK", first.Text("AUTH", "ann", "a"));
+        Assert.Equal("-ERR", Ask("AUTH ann a"));
+    }
+
+    [Fact]
     public void APasswordChangesAndARevokedOneHasALoggedWayBack()
     {
         Restart(text: null, "--requirepass", "one");

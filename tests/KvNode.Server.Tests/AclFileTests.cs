@@ -58,9 +58,8 @@ public sealed class AclFileTests : IDisposable
     [InlineData("user b on <secret", "does not exist")]
     [InlineData("user b on (+get", "Unmatched parenthesis")]
     [InlineData("user b on (+get (~a +set)", "Syntax error")]
-    [InlineData("user b on db=0,1 +@all", "cannot restrict a user to some databases")]
-    [InlineData("user b on resetdbs +@all", "cannot restrict a user to some databases")]
-    [InlineData("user b on (DB=2 +get)", "cannot restrict a user to some databases")]
+    [InlineData("user b on db=1-3 +@all", "Syntax error")]
+    [InlineData("user b on (DB=-2 +get)", "database ID is out of range")]
     [InlineData("user a off", "Duplicate user 'a'")]
     [InlineData("user Default on >secret", "another user than 'default'")]
     [InlineData("user \"default\" on >secret", "another user than 'default'")]
@@ -81,6 +80,7 @@ public sealed class AclFileTests : IDisposable
     [InlineData("off sanitize-payload ~* resetchannels -@all +@array +hexpire +hotkeys|get", "off ~* resetchannels -@all +@array +hexpire +hotkeys|get")]
     [InlineData($"on sanitize-payload #{Hash} ~* resetchannels alldbs +@all -client|capa", $"on #{Hash} ~* resetchannels +@all -client|capa")]
     [InlineData("off sanitize-payload resetchannels alldbs -@all (~y resetchannels alldbs -@all +set)", "off resetchannels -@all (~y resetchannels -@all +set)")]
+    [InlineData("off ~* resetchannels db=3,4 +@all (~x resetchannels resetdbs -@all +get)", "off ~* resetchannels db=3,4 +@all (~x resetchannels resetdbs -@all +get)")]
     public void FilesOfRedisAndValkeyLoad(string saved, string shown)
     {
         File.WriteAllText(FilePath, $"user a {saved}\n");
@@ -177,6 +177,23 @@ public sealed class AclFileTests : IDisposable
         Assert.Equal(Ok, admin.Ask("ACL", "SETUSER", "", "on"));
         Assert.StartsWith("-ERR There was an error trying to save", admin.Ask("ACL", "SAVE"), StringComparison.Ordinal);
         Assert.Equal(saved, File.ReadAllText(FilePath));
+    }
+
+    [Fact]
+    public void DatabasesAndLimitsSurviveTheFile()
+    {
+        using var node = NewNode();
+        using var admin = node.Connect();
+        const string Text = Admin + "user a on nopass db=4,3 maxclients=2 work-budget=50 (resetdbs +get)\n";
+        var control = (FakeNode)node.Services.Node;
+        control.Status = control.Status with { Level = ClusterLevel.Sixth };
+        Assert.Contains("user 'a': db=, resetdbs, work-budget= and maxclients= need cluster level 7", Load(admin, Text), StringComparison.Ordinal);
+        control.Status = control.Status with { Level = ClusterLevel.Seventh };
+        Assert.Equal(Ok, Load(admin, Text));
+        var before = admin.Ask("ACL", "LIST");
+        Assert.Contains("db=3,4 -@all work-budget=50 maxclients=2 (resetchannels resetdbs -@all +get)", before, StringComparison.Ordinal);
+        Assert.Equal(Ok + Ok + Ok, admin.Ask("ACL", "SAVE") + admin.Ask("ACL", "SETUSER", "a", "reset") + admin.Ask("ACL", "LOAD"));
+        Assert.Equal(before, admin.Ask("ACL", "LIST"));
     }
 
     /// <summary>The entries of this node have level 1.</summary>

@@ -272,6 +272,9 @@ internal sealed class LoneNode : IDisposable
 
         public Session Session => _session;
 
+        /// <summary>Of longer replies, the client returns only the end.</summary>
+        public int KeptBytes { get; set; } = 4096;
+
         /// <summary>A command waits at the gate.</summary>
         public bool IsHeld => _session.Held.Wait is not null;
 
@@ -355,7 +358,6 @@ internal sealed class LoneNode : IDisposable
 
         private async Task<string> TakeUntilAsync(string mark)
         {
-            const int KeptBytes = 4096;
             var tail = "";
             while (true)
             {

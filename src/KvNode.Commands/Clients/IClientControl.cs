@@ -13,8 +13,8 @@ internal interface IClientControl
     /// <summary>False: it may only log in.</summary>
     bool IsLoggedIn { get; }
 
-    /// <summary>Makes it the connection of a user, if name and password are right.</summary>
-    bool TryLogin(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password);
+    /// <summary>Makes it the connection of a user, if name and password are right. After a refusal the connection keeps its user.</summary>
+    LoginOutcome LogIn(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password);
 
     /// <summary>For ACL LOG.</summary>
     void NoteFailedLogin(ReadOnlySpan<byte> command, ReadOnlySpan<byte> name);
@@ -67,6 +67,15 @@ internal interface IClientControl
 
     /// <summary>Forgets MULTI and the commands since, and the watched keys.</summary>
     void DiscardTransaction();
+}
+
+internal enum LoginOutcome
+{
+    WrongPassword,
+
+    /// <summary>The user has all connections that its rule <c>maxclients=</c> allows.</summary>
+    TooManyClients,
+    Accepted,
 }
 
 /// <summary>CLIENT REPLY.</summary>

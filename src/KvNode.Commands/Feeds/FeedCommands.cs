@@ -7,6 +7,7 @@ using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Streams;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -33,7 +34,7 @@ internal static class FeedCommands
                     Complexity = "O(N) with N being the number of entries that an ended feed has left, or that are trimmed.",
                     Level = ClusterLevel.Third,
                     KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-                    Reach = new() { NeedsAllKeys = static _ => true },
+                    Reach = new() { NeedsAllKeys = static _ => true, OwnPrefix = PrefixRight.Read },
                     Cost = new() { AppliesSlowly = true },
                     Event = KeyEvent.Plain("feed-create"),
                     Routing = new() { PrefixAt = 3 },
@@ -43,7 +44,7 @@ internal static class FeedCommands
                     Syntax = "key",
                     Level = ClusterLevel.Third,
                     KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-                    Reach = new() { NeedsAllKeys = static _ => true },
+                    Reach = new() { NeedsAllKeys = static _ => true, OwnPrefix = PrefixRight.Stored },
                     Cost = new() { LeavesItems = true },
                     Event = KeyEvent.Plain("feed-drop"),
                     Space = SpaceUse.Frees,
@@ -109,6 +110,12 @@ internal static class FeedCommands
     private static void Drop(ref WriteContext cx)
     {
         var feed = cx.State.Feature<FeedsFeature>().Find(cx.Db.Database, cx.Args[2]);
+        if (feed is not null && cx.Level >= ClusterLevel.Seventh && !ReadableKeys.Of(cx).ContainsPrefix(feed.Prefix))
+        {
+            ReadableKeys.DenyKey(cx, feed.Prefix, "NOPERM No permissions to access the keys that this feed follows"u8);
+            return;
+        }
+
         feed?.End(cx.Db);
         cx.Reply.Integer(feed is null ? 0 : 1);
     }

@@ -3,6 +3,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Common;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -21,7 +22,7 @@ internal static class CursorCommands
             Since = "2.8.0",
             Tips = ["nondeterministic_output", "request_policy:special"],
             CursorAt = 1,
-            Reach = new() { HasUnnamedKeys = true, PatternAt = FindPattern },
+            Reach = new() { HasUnnamedKeys = true, PatternAt = FindPattern, Strict = static _ => StrictNeed.SomeKeys },
             Routing = new() { Crossing = Crossing.Scan },
         },
         .. DataTypes.All.Select(static type => type.ScanCommand).OfType<CommandSpec>(),
@@ -61,23 +62,39 @@ internal static class CursorCommands
             walk.SetSize(cx.Db.Count);
         }
 
-        using var keys = cx.Db.Scan(walk.Range);
-        var mayHide = HiddenKeys.MayBeIn(cx.Db);
+        var listed = ReadableKeys.ToList(cx);
+        for (var i = 0; i < listed.Ranges.Count; i++)
+        {
+            var range = walk.Range;
+            if ((listed.AreAll || listed.Ranges.TryNarrow(ref range, i)) && !TryWalk(cx.Db, range, walk, listed))
+            {
+                break;
+            }
+        }
+
+        walk.Answer(cx.Reply);
+    }
+
+    /// <returns>False: the page is full before the end of the range.</returns>
+    private static bool TryWalk(KeyspaceView view, scoped KeyRange range, ScanWalk walk, ReadableKeys listed)
+    {
+        using var keys = view.Scan(range);
+        var mayHide = HiddenKeys.MayBeIn(view);
         while (keys.Step())
         {
             var key = keys.Key;
             if (!walk.TryVisit(key))
             {
-                break;
+                return false;
             }
 
-            var isVisible = keys.IsLive && !(mayHide && cx.Db.Hides(key));
-            if (isVisible && walk.Matches(key) && (walk.WantsAllTypes || walk.IsWanted(keys.Info.Kind)))
+            var isVisible = keys.IsLive && !(mayHide && view.Hides(key));
+            if (isVisible && walk.Matches(key) && (walk.WantsAllTypes || walk.IsWanted(keys.Info.Kind)) && listed.Contains(key, view.Meter))
             {
                 walk.Add(key);
             }
         }
 
-        walk.Answer(cx.Reply);
+        return true;
     }
 }

@@ -33,7 +33,7 @@ internal static class KeyCommands
         ExistsRow("TOUCH", "3.2.1", "Counts which of the keys exist, and notes a use of them for eviction."),
         new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.None, "generic", "Returns a key, drawn at random.", Random)
         {
-            Reach = new() { HasUnnamedKeys = true },
+            Reach = new() { HasUnnamedKeys = true, Strict = static _ => StrictNeed.ReadAll },
             NeverRidesInBatch = true,
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
             Routing = new() { Crossing = Crossing.RandomKey },
@@ -88,7 +88,7 @@ internal static class KeyCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,
-            Reach = new() { HasUnnamedKeys = true, HasAllDatabases = name == "FLUSHALL" },
+            Reach = new() { HasUnnamedKeys = true, HasAllDatabases = name == "FLUSHALL", Strict = static _ => StrictNeed.AllKeys },
             Cost = new() { Records = (_, _, view) => KeyRecords.WarmFlush(view, isAll: name == "FLUSHALL") },
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,

@@ -1,6 +1,7 @@
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Common;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -24,7 +25,7 @@ internal enum ScanStep
 /// one goes on after the kept part.</summary>
 /// <remarks>One thread at a time, in stretches of <see cref="ScanWalk.StretchBytes"/>, so that the caller can hand the thread back in between. Memory:
 /// the kept part, one key, and what the caller lets the reply grow to.</remarks>
-internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protocol) : IDisposable
+internal sealed class KeyScan(KeyspaceView view, KeysRequest request, ReadableKeys listed, int protocol) : IDisposable
 {
     /// <summary>Reply bytes of the first pass that are kept.</summary>
     public const int GatherBytesMax = 64 * 1024;
@@ -36,6 +37,10 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
     private readonly KeyMatcher? _matcher = KeyPattern.MatchesAll(request.Pattern) ? null : new KeyMatcher(request.Pattern);
     private KeyCursor? _cursor;
     private byte[]? _resumeAt;
+
+    // The next one of the user's ranges that the present pass opens.
+    private int _nextRange;
+    private bool _isAnswering;
 
     // The rest of a long string that the second pass has begun.
     private IEnumerator<Pause>? _pieces;
@@ -49,7 +54,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
     /// <summary>Knows the number of keys without looking at them: every key is wanted, up to the limit.</summary>
     public bool TryCountAtOnce()
     {
-        if (request.Pivot is not null || _matcher is not null || HiddenKeys.MayBeIn(view))
+        if (request.Pivot is not null || _matcher is not null || !listed.AreAll || HiddenKeys.MayBeIn(view))
         {
             return false;
         }
@@ -61,14 +66,14 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
     /// <summary>The first pass, one stretch: counts, and keeps what is small enough.</summary>
     public ScanStep Count()
     {
-        while (Matched < request.Limit && TryOpen())
+        while (Matched < request.Limit)
         {
             if (IsStretchOver())
             {
                 return ScanStep.Pause;
             }
 
-            if (!_cursor!.Step())
+            if (!TryStep())
             {
                 break;
             }
@@ -91,6 +96,8 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
         _left = Matched - _keptKeys;
         _cursor?.Dispose();
         _cursor = null;
+        _nextRange = 0;
+        _isAnswering = true;
     }
 
     /// <summary>The second pass, one stretch: writes the keys that the first one did not keep.</summary>
@@ -115,16 +122,16 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
                 return ScanStep.Pause;
             }
 
-            if (!TryOpen() || !_cursor!.Step())
+            if (!TryStep())
             {
                 throw new InvalidOperationException($"the keyspace counted {Matched} keys and has {_left} less");
             }
 
             if (Matches())
             {
-                var value = request.WithValues ? _cursor.Value : default;
+                var value = request.WithValues ? _cursor!.Value : default;
                 view.Meter.Read(value.Length);
-                _pieces = Write(reply, request.WithValues, _cursor.Key, value, _cursor.Info.Kind);
+                _pieces = Write(reply, request.WithValues, _cursor!.Key, value, _cursor.Info.Kind);
                 _left--;
             }
         }
@@ -182,7 +189,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
         var key = _cursor!.Key;
         _visitedBytes += ScanWalk.VisitBytes + key.Length;
         view.Meter.Compute(_matcher?.StepsFor(key.Length) ?? 0);
-        return _cursor.IsLive && (_matcher is null || _matcher.Matches(key)) && !view.Hides(key);
+        return _cursor.IsLive && (_matcher is null || _matcher.Matches(key)) && !view.Hides(key) && listed.Contains(key, view.Meter);
     }
 
     private void Keep()
@@ -204,21 +211,45 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
         _keptKeys++;
     }
 
-    /// <summary>Opens the cursor if it is not; false when the range is empty.</summary>
-    private bool TryOpen()
+    /// <summary>Goes to the next key, which may be in a further range of the user; false at the end.</summary>
+    private bool TryStep()
     {
-        if (_cursor is not null)
+        while (_cursor?.Step() != true)
         {
-            return true;
+            if (!TryOpenNext())
+            {
+                return false;
+            }
         }
 
-        if (!request.TryGetRange(out var range))
+        return true;
+    }
+
+    private bool TryOpenNext()
+    {
+        _cursor?.Dispose();
+        _cursor = null;
+        if (_nextRange == listed.Ranges.Count || !request.TryGetRange(out var wanted))
         {
             return false;
         }
 
-        _cursor = view.Scan(_resumeAt is null ? range : ResumeIn(range, _resumeAt));
-        return true;
+        if (_isAnswering && _resumeAt is not null)
+        {
+            wanted = ResumeIn(wanted, _resumeAt);
+        }
+
+        while (_nextRange < listed.Ranges.Count)
+        {
+            var range = wanted;
+            if (listed.Ranges.TryNarrow(ref range, _nextRange++))
+            {
+                _cursor = view.Scan(range);
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>The rest of the range from a key of it on, that key included.</summary>

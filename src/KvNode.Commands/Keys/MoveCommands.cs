@@ -27,7 +27,7 @@ internal static class MoveCommands
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyRules = new() { FurtherAccess = KeyAccess.Overwrite | KeyAccess.Update },
             Cost = new() { CopiesValue = true, Records = KeyRecords.OfCopy },
-            Reach = new() { LeavesDatabase = static args => args.HasWord(from: 3, "DB"u8) },
+            Reach = new() { LeavesDatabase = static args => args.HasWord(from: 3, "DB"u8), DatabasesAt = FindTargetDatabase },
             Event = KeyEvent.Anew("copy_to"),
         },
         new WriteCommand("MOVE", 3, KeySpec.At(1), CommandFlags.Fast, "generic",
@@ -37,7 +37,7 @@ internal static class MoveCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             Budget = BudgetRule.Never,
             Cost = new() { CopiesValue = true, Parts = StringParts.None, LeavesItems = true, Records = KeyRecords.OfMove },
-            Reach = new() { LeavesDatabase = static _ => true },
+            Reach = new() { LeavesDatabase = static _ => true, DatabasesAt = static _ => [2] },
             Event = NotifyMove,
         },
         new WriteCommand("SWAPDB", 3, KeySpec.None, CommandFlags.Fast | CommandFlags.AnyKey, "server",
@@ -47,7 +47,7 @@ internal static class MoveCommands
             Since = "4.0.0",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Cost = new() { Records = RecordFinders.OfSettings },
-            Reach = new() { LeavesDatabase = static _ => true },
+            Reach = new() { LeavesDatabase = static _ => true, DatabasesAt = static _ => [1, 2], Strict = static _ => StrictNeed.AllKeys },
             Event = KeyEvent.None,
             Budget = BudgetRule.Never,
             Routing = new() { Crossing = Crossing.Anchor },
@@ -121,6 +121,20 @@ internal static class MoveCommands
         }
 
         return isMoved;
+    }
+
+    /// <summary>As in <see cref="Copy"/>, the last DB counts, wherever it stands.</summary>
+    private static int[] FindTargetDatabase(CommandArgs args)
+    {
+        for (var i = args.Count - 2; i >= 3; i--)
+        {
+            if (Ascii.EqualsIgnoreCase(args[i], "DB"u8))
+            {
+                return [i + 1];
+            }
+        }
+
+        return [];
     }
 
     private static void Copy(ref WriteContext cx)

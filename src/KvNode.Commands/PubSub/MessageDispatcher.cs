@@ -81,6 +81,11 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
             return;
         }
 
+        if (!client.Subscriber.MayHear(delivery.PublishedMessage.Body))
+        {
+            return;
+        }
+
         if (client.Inbox.Count == 0)
         {
             _clients.Add(client);

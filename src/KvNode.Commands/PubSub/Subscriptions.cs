@@ -9,6 +9,10 @@ internal interface ISubscriber
     /// <summary>A front subscribes to the channels of keyspace events at each shard. So it gets their messages from the shard that has published them.</summary>
     bool HearsEventsOfAllShards => false;
 
+    /// <summary>Whether the client's user may learn of a message, which may be a keyspace event. Any thread.</summary>
+    /// <param name="body">A <see cref="PublishedMessage.Body"/>.</param>
+    bool MayHear(ReadOnlySpan<byte> body) => true;
+
     /// <summary>Sends messages, in their order. The dispatcher's thread; must not block.</summary>
     void Push(ReadOnlySpan<Delivery> deliveries);
 

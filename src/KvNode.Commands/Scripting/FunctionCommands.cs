@@ -4,6 +4,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
@@ -19,6 +20,9 @@ internal static class FunctionCommands
     private const CommandFlags OfChanges = CommandFlags.NoScript | CommandFlags.AnyKey;
 
     private static readonly string[] OfShards = ["request_policy:all_shards", "response_policy:all_succeeded"];
+
+    // A function runs with the rights of its caller. So a user who replaces one reaches the keys of all who call it.
+    private static readonly KeyReach OfAllCallers = new() { Strict = static _ => StrictNeed.AllData };
 
     public static CommandSpec[] Table { get; } =
     [
@@ -41,6 +45,7 @@ internal static class FunctionCommands
             Syntax = "[REPLACE] function-code",
             Complexity = "O(1) (considering compilation time is redundant)",
             Cost = new() { AppliesSlowly = true, Work = CommandCost.OfScript },
+            Reach = OfAllCallers,
             Tips = OfShards,
             Check = static (args, reply) => ScriptCommands.IsShort(args[^1], reply),
             Event = KeyEvent.None,
@@ -50,6 +55,7 @@ internal static class FunctionCommands
         {
             Syntax = "library-name",
             Cost = new() { AppliesSlowly = true },
+            Reach = OfAllCallers,
             Tips = OfShards,
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
@@ -60,6 +66,7 @@ internal static class FunctionCommands
             Syntax = "[ASYNC | SYNC]",
             Complexity = "O(N) where N is the number of functions deleted",
             Cost = new() { AppliesSlowly = true },
+            Reach = OfAllCallers,
             Tips = OfShards,
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
@@ -71,6 +78,7 @@ internal static class FunctionCommands
             Syntax = "serialized-value [FLUSH | APPEND | REPLACE]",
             Complexity = "O(N) where N is the number of functions on the payload",
             Cost = new() { AppliesSlowly = true, Work = CommandCost.OfScript },
+            Reach = OfAllCallers,
             Tips = OfShards,
             Event = KeyEvent.None,
             Routing = new() { Crossing = Crossing.Functions },
@@ -193,8 +201,10 @@ internal static class FunctionCommands
     /// <summary>The limits of what a write loads.</summary>
     public static ScriptSettings BudgetOf(in WriteContext cx)
     {
-        var settings = ClusterSettings.In(cx.Db).ForScripts with
+        var ofCluster = ClusterSettings.In(cx.Db);
+        var settings = ofCluster.ForScripts with
         {
+            StepsMax = WorkBudget.StepsOf(ofCluster, CommandUser.BudgetMsOf(cx)),
             FollowsRedis70 = cx.Level < ClusterLevel.Second,
             HasFullPrices = cx.Level >= ClusterLevel.Third,
             LacksJsonArrayMarks = cx.Level < ClusterLevel.Fourth,

@@ -188,7 +188,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             LastCallSteps += (1L + key.Length) * rights.StepsPerKey;
         }
 
-        return rights.Check(spec, args, out at, _level);
+        return rights.Check(spec, args, state.Users.ScopeOf(_view.Database, _level), out at);
     }
 
     private bool ArityFits(CommandSpec spec, CommandArgs args) => FirstArity.Fits(spec, args.Count, _level);
@@ -362,7 +362,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                     NoteRead(spec, args);
                     break;
                 case ChunkedCommand stream:
-                    stream.RunWithinStep(args, _view, _reply);
+                    stream.RunWithinStep(args, _view, _reply, state, _user);
                     NoteRead(spec, args);
                     break;
                 default:

@@ -133,7 +133,7 @@ internal sealed class ScriptRunner : IFeature
             return;
         }
 
-        var budget = WorkBudget.In(cx.Db, _state.OwnMemory);
+        var budget = CommandUser.BudgetOfRead(_state, cx.Db, cx.Reply, cx.User ?? _state.Users.Default);
         cx.Db.Meter.Start(budget.WorkMax, budget.BytesMax);
         try
         {
@@ -184,9 +184,10 @@ internal sealed class ScriptRunner : IFeature
 
         // Each run draws other numbers, and all nodes the same.
         var seeds = new SeededRandom(writes is null ? (ulong)Random.Shared.NextInt64() : (ulong)writes.Revision ^ ((ulong)writes.WallMs << 20));
-        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, user ?? _state.Users.DefaultIn(view), walked, seeds.Next());
         host.Watch.Begin(ClientInfo.Behind(reply), user?.Name ?? User.DefaultName);
-        var settings = SettingsOf(ofCluster, writes is null ? _state.OwnMemory : _state.EntryMemory, used, level, (int)seeds.Next());
+        user ??= _state.Users.DefaultIn(view);
+        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, user, walked, seeds.Next());
+        var settings = SettingsOf(ofCluster, user, writes is null ? _state.OwnMemory : _state.EntryMemory, used, level, (int)seeds.Next());
         host.ReplyBytesMax = settings.BytesMax;
         host.Renames = ofCluster.Renames;
         host.HasNoSpace = hasNoSpace && !flags.HasFlag(ScriptFlags.AllowOutOfMemory);
@@ -195,7 +196,7 @@ internal sealed class ScriptRunner : IFeature
         var messages = channels?.Mark() ?? 0;
         host.Caching = TrackedReads.CallerOf(reply);
         host.Caching?.BeginScript(view, keys);
-        var outcome = script.Run(host, keys, arguments, settings);
+        var outcome = NameLimitOfUser(script.Run(host, keys, arguments, settings), ofCluster, user);
         writes?.Meter.AddExemptWork(outcome.Steps * CommandLimits.ScriptStepLoad);
         used?.Steps += outcome.Steps;
         used?.Walked = host.Walked;
@@ -230,11 +231,25 @@ internal sealed class ScriptRunner : IFeature
         return true;
     }
 
-    private static ScriptSettings SettingsOf(ClusterSettings ofCluster, MemoryBound memory, ScriptUse? used, int level, int seed)
+    /// <summary>The interpreter blames the setting, but the user's rule may have lowered it.</summary>
+    private static ScriptOutcome NameLimitOfUser(in ScriptOutcome outcome, ClusterSettings ofCluster, User user)
+    {
+        if (outcome.End != ScriptEnd.OutOfBudget || WorkBudget.StepsOf(ofCluster, user.Rights.WorkBudgetMs) == ofCluster.ScriptSteps)
+        {
+            return outcome;
+        }
+
+        var cause = $"(the user's rule work-budget={user.Rights.WorkBudgetMs} lowers script-steps)";
+        var text = Encoding.Latin1.GetString(outcome.Reply).Replace("(the setting script-steps)", cause, StringComparison.Ordinal);
+        return outcome with { Reply = Encoding.Latin1.GetBytes(text) };
+    }
+
+    private static ScriptSettings SettingsOf(ClusterSettings ofCluster, User user, MemoryBound memory, ScriptUse? used, int level, int seed)
     {
         var isFirstLevel = level < ClusterLevel.Second;
         var settings = memory.Limit(ofCluster.ForScripts with
         {
+            StepsMax = WorkBudget.StepsOf(ofCluster, user.Rights.WorkBudgetMs),
             HasUnguardedMath = isFirstLevel,
             FindsGarbage = !isFirstLevel,
             FollowsRedis70 = isFirstLevel,

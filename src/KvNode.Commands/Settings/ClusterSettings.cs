@@ -190,6 +190,10 @@ internal sealed record ClusterSettings
             "acl-pubsub-default", ["allchannels", "resetchannels"], "The channels that a new user or selector has, and a user after the rule `reset`.",
             static settings => settings.GrantsAllChannels ? "allchannels" : "resetchannels",
             static (settings, value) => settings with { GrantsAllChannels = value == "allchannels" }) with { Level = ClusterLevel.Third },
+        ClusterSetting.Word(
+            "acl-strict-keyspace", ["auto", "yes", "no"],
+            "Whether a user can [neither list nor flush the keys of others](users.md#the-keys-of-others). `auto` means `yes` in a cluster that has a namespace.",
+            static settings => settings.StrictKeyspace, static (settings, value) => settings with { StrictKeyspace = value }) with { Level = ClusterLevel.Seventh },
         new ClusterSetting(
             CommandRenames.Name, "Commands and their [new names](#renamed-commands). `CONFIG` neither shows nor changes them.",
             static settings => settings.Renames?.Text ?? "",
@@ -295,6 +299,9 @@ internal sealed record ClusterSettings
     /// <summary><c>acl-pubsub-default allchannels</c>.</summary>
     public bool GrantsAllChannels { get; private init; }
 
+    /// <summary><c>acl-strict-keyspace</c> is in force.</summary>
+    public bool IsKeyspaceStrict => StrictKeyspace == "yes" || (StrictKeyspace == "auto" && HasNamespaces);
+
     /// <summary>Null: each command has its own name.</summary>
     public CommandRenames? Renames { get; private init; }
 
@@ -398,6 +405,8 @@ internal sealed record ClusterSettings
         return settings is { ForeignPassword: "", SyncPairs: "" } ? text
             : (settings with { ForeignPassword = "", SyncPairs = SyncPair.WithoutLogins(settings.SyncPairs) }).ToText();
     });
+
+    private string StrictKeyspace { get; init; } = "auto";
 
     private ClassLimits? ChosenOutputLimits { get; init; }
 

@@ -212,6 +212,12 @@ internal sealed class ChunkedContext(
     /// <summary>It runs among other commands of one atomic step: it does not wait, and nobody else runs meanwhile.</summary>
     public bool IsWithinStep { get; init; }
 
+    /// <summary>Null: no rights apply.</summary>
+    public ClusterState? State { get; init; }
+
+    /// <summary>The user of the client or of the script.</summary>
+    public Caller? User { get; init; }
+
     public byte[][] Args { get; } = args;
 
     public KeyspaceView Db { get; } = db;

@@ -55,10 +55,10 @@ internal sealed class ChunkedCommand(
     public ChunkedHandler Run { get; } = run;
 
     /// <summary>Runs it as a part of one atomic step.</summary>
-    public void RunWithinStep(CommandArgs args, KeyspaceView view, RespWriter reply)
+    public void RunWithinStep(CommandArgs args, KeyspaceView view, RespWriter reply, ClusterState? state, Caller? user)
     {
         using var piece = new RespWriter(reply.Protocol);
-        var reading = Run(new ChunkedContext(args.CopyFrom(0), view, piece, TakePiece) { IsWithinStep = true });
+        var reading = Run(new ChunkedContext(args.CopyFrom(0), view, piece, TakePiece) { IsWithinStep = true, State = state, User = user });
         Invariant.Check(reading.IsCompleted, "a read within a step does not wait");
         reading.GetAwaiter().GetResult();
         _ = TakePiece();

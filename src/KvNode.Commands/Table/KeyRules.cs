@@ -87,6 +87,35 @@ internal enum UnnamedRight : byte
     ReadFound,
 }
 
+/// <summary>From cluster level 7 on, the right to the command's own prefix that is enough in place of the <see cref="UnnamedRight"/>.</summary>
+internal enum PrefixRight : byte
+{
+    None,
+    Read,
+    Write,
+
+    /// <summary>The prefix is stored, so the handler checks it.</summary>
+    Stored,
+}
+
+/// <summary>The right that <c>acl-strict-keyspace</c> demands for a call that shows or removes keys which it does not name.</summary>
+internal enum StrictNeed : byte
+{
+    None,
+
+    /// <summary>Any key pattern. The handler leaves out the keys of others.</summary>
+    SomeKeys,
+
+    /// <summary>The rule <c>%R~*</c>.</summary>
+    ReadAll,
+
+    /// <summary>The rule <c>~*</c>.</summary>
+    AllKeys,
+
+    /// <summary>The rule <c>~*</c>, and all databases.</summary>
+    AllData,
+}
+
 /// <summary>The data that a command reaches beyond the keys that it names. Rights and shards depend on it.</summary>
 internal readonly struct KeyReach
 {
@@ -98,6 +127,21 @@ internal readonly struct KeyReach
 
     /// <summary>These keys are not only those of the selected database.</summary>
     public bool HasAllDatabases { get; init; }
+
+    /// <summary>It reaches database 0, whichever one is selected.</summary>
+    public bool HasFirstDatabase { get; init; }
+
+    /// <summary>Finds the arguments that name databases. The arguments may be wrong in all but their arity. Null for most.</summary>
+    public Func<CommandArgs, int[]>? DatabasesAt { get; init; }
+
+    /// <summary>Lists the prefixes of whose keys the client hears from now on, in all databases; null if the call asks for none. Null for most.</summary>
+    public Func<CommandArgs, byte[][]?>? HeardPrefixes { get; init; }
+
+    /// <inheritdoc cref="StrictNeed"/>
+    public Func<CommandArgs, StrictNeed>? Strict { get; init; }
+
+    /// <summary>The prefix is the literal beginning of the pattern, or the argument at <see cref="RoutingRules.PrefixAt"/>.</summary>
+    public PrefixRight OwnPrefix { get; init; }
 
     /// <summary>Whether it learns or changes values of keys that it does not name: the user needs the <see cref="Right"/> then.</summary>
     public Func<CommandArgs, bool>? NeedsAllKeys { get; init; }

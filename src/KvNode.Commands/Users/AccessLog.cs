@@ -42,11 +42,11 @@ internal sealed class AccessLog
         }
     }
 
-    /// <summary>The command, the key or the channel. One character for each byte.</summary>
-    /// <param name="at">The place of the key or the channel.</param>
+    /// <summary>The command, the database, the key or the channel. One character for each byte.</summary>
+    /// <param name="at">The place of the database, the key or the channel.</param>
     public static string SubjectOf(Denial reason, CommandSpec command, CommandArgs args, int at)
     {
-        if (reason == Denial.Command)
+        if (reason is Denial.Command or Denial.Keyspace || (reason == Denial.Database && at == 0))
         {
             return command.DisplayName;
         }
@@ -62,6 +62,11 @@ internal sealed class AccessLog
     /// <summary>Adds an entry, or counts a recent one again.</summary>
     public void Add(Denial reason, string context, string subject, string user, ClientInfo client, string description)
     {
+        if (reason == Denial.Keyspace)
+        {
+            reason = Denial.Key;
+        }
+
         var cut = subject[..Math.Min(subject.Length, CommandLimits.RefusedNameBytesMax)];
         var nowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         var entry = new Entry(reason, context, cut, user[..Math.Min(user.Length, CommandLimits.RefusedNameBytesMax)], 1, Environment.TickCount64, description)

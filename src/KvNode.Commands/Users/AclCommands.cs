@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
@@ -123,7 +124,10 @@ internal static class AclCommands
             return;
         }
 
-        cx.Reply.MapHeader(6);
+        // Strict clients fail on fields that Redis lacks, so only a user with such a rule has its field.
+        var limits = new[] { (Name: "work-budget", Value: rights.WorkBudgetMs), (Name: "maxclients", Value: rights.ClientsMax) }
+            .Where(static limit => limit.Value > 0).ToList();
+        cx.Reply.MapHeader(3 + CountFields(rights.Selectors[0]) + limits.Count);
         Bulk(cx.Reply, "flags");
         cx.Reply.Bulks(rights.Flags, Encoding.Latin1, isSet: true);
 
@@ -135,16 +139,27 @@ internal static class AclCommands
         cx.Reply.ArrayHeader(rights.Selectors.Count - 1);
         foreach (var selector in rights.Selectors.Skip(1))
         {
-            cx.Reply.MapHeader(3);
+            cx.Reply.MapHeader(CountFields(selector));
             Describe(cx.Reply, selector);
         }
+
+        foreach (var (name, value) in limits)
+        {
+            cx.Reply.Pair(Encoding.ASCII.GetBytes(name), value);
+        }
     }
+
+    private static int CountFields(Selector selector) => selector.Databases.IsAll ? 3 : 4;
 
     private static void Describe(RespWriter reply, Selector selector)
     {
         Pair(reply, "commands"u8, selector.Commands.Description);
         Pair(reply, "keys"u8, selector.KeyRules);
         Pair(reply, "channels"u8, selector.ChannelRules);
+        if (!selector.Databases.IsAll)
+        {
+            Pair(reply, "databases"u8, selector.Databases == DatabaseSet.None ? "" : selector.Databases.Rule);
+        }
     }
 
     private static void DryRun(ref ReadContext cx)
@@ -162,11 +177,9 @@ internal static class AclCommands
         {
             RespError.WrongArity(cx.Reply, row.Name);
         }
-        else if (user.Rights.Check(row, command, out var at) is not Denial.None and var denial)
+        else if (user.Rights.Check(row, command, cx.State.Users.ScopeOf(cx.Db.Database), out var at) is not Denial.None and var denial)
         {
-            Bulk(cx.Reply, denial == Denial.Command
-                ? $"User {user.Name} has no permissions to run the '{row.DisplayName}' command"
-                : $"User {user.Name} has no permissions to access the '{Text(CommandKeys.NameAt(row, command, at))}' {(denial == Denial.Key ? "key" : "channel")}");
+            Bulk(cx.Reply, Refusals.OfDryRun(denial, row, command, at, user.Name, cx.Db.Database));
         }
         else if (row.Reach.DryRun?.Invoke(cx, user, command) is { } reason)
         {
@@ -248,7 +261,10 @@ internal static class AclCommands
 
         if (cx.State.Users.TryChange(cx.Db, cx.Args[2], rules, cx.Level) is { } problem)
         {
-            RespError.Because(cx.Reply, problem);
+            // The entry's result keeps the words of its level. Only the client learns of the remedy.
+            var level = cx.Level;
+            var newer = ClientInfo.Behind(cx.Reply) is null ? null : rules.Find(rule => UserRights.LevelOf(rule) > level);
+            RespError.Because(cx.Reply, newer is null ? problem : RuleProblem.Of(newer, RuleProblem.Level));
         }
         else
         {

@@ -1,3 +1,4 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
@@ -20,29 +21,41 @@ internal static class LoginCommands
         },
     ];
 
+    public static ReadOnlySpan<byte> TooManyClients => "ERR max number of clients reached for this user"u8;
+
     /// <summary>Makes the connection that of a user. A wrong password costs time.</summary>
     public static async ValueTask<bool> TryLoginAsync(AsyncContext cx, byte[] name, byte[] password) =>
-        await IsAcceptedAsync(cx, name, password) || cx.Reply.Refuse(RespError.WrongPassword);
+        await LogInAsync(cx, name, password) switch
+        {
+            LoginOutcome.Accepted => true,
+            LoginOutcome.TooManyClients => cx.Reply.Refuse(TooManyClients),
+            _ => cx.Reply.Refuse(RespError.WrongPassword),
+        };
 
     /// <summary>The same without an error in the reply.</summary>
-    public static async ValueTask<bool> IsAcceptedAsync(AsyncContext cx, byte[] name, byte[] password)
+    public static async ValueTask<LoginOutcome> LogInAsync(AsyncContext cx, byte[] name, byte[] password)
     {
-        if (cx.Connection.TryLogin(name, password))
+        var outcome = cx.Connection.LogIn(name, password);
+        if (outcome == LoginOutcome.Accepted)
         {
-            return true;
+            return outcome;
         }
 
         await Task.Delay(CommandLimits.FailedLoginMilliseconds, cx.Gone);
 
         // This node may be behind, and the user new. It is not once it has read what is newest.
         _ = await cx.RunAsync(BarrierCommand.Name);
-        if (cx.Connection.TryLogin(name, password))
+        outcome = cx.Connection.LogIn(name, password);
+        if (outcome == LoginOutcome.WrongPassword)
         {
-            return true;
+            cx.Connection.NoteFailedLogin(cx.Args[0], name);
+        }
+        else if (outcome == LoginOutcome.TooManyClients)
+        {
+            _ = Interlocked.Increment(ref cx.Node.Stats.ConnectionsRejected);
         }
 
-        cx.Connection.NoteFailedLogin(cx.Args[0], name);
-        return false;
+        return outcome;
     }
 
     private static async ValueTask LoginAsync(AsyncContext cx)

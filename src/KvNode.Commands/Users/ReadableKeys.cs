@@ -8,7 +8,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Users;
 
 /// <summary>The keys that the user of a running command may read, for a handler whose rights depend on stored state. A key counts if one of the
-/// selectors that have the command may read it.</summary>
+/// selectors that have the command and the database may read it. For a listing, the right to write it is enough.</summary>
 /// <remarks>Entries below cluster level 6 have no such checks, so there it has all keys.</remarks>
 internal sealed class ReadableKeys
 {
@@ -19,13 +19,24 @@ internal sealed class ReadableKeys
 
     private ReadableKeys(List<Selector>? selectors, int stepsPerKey) => (_selectors, _stepsPerKey) = (selectors, stepsPerKey);
 
-    public static ReadableKeys Of(in ReadContext cx) => cx.Level < ClusterLevel.Sixth
-        ? All
-        : Of(cx.State, cx.User ?? CommandUser.Find(cx.State, cx.Db, ClientInfo.Behind(cx.Reply)?.User ?? User.DefaultName), cx.Args);
+    public bool AreAll => _selectors is null;
 
-    public static ReadableKeys Of(in WriteContext cx) => CommandUser.Of(cx) is { } user ? Of(cx.State, user, cx.Args) : All;
+    public ListedRanges Ranges { get; private init; } = ListedRanges.All;
 
-    public static ReadableKeys Of(ClusterState state, Caller user, CommandArgs args)
+    private bool IsListing { get; init; }
+
+    public static ReadableKeys Of(in ReadContext cx) => cx.Level < ClusterLevel.Sixth ? All : Of(cx.State, UserOf(cx), cx.Args, cx.Db.Database);
+
+    public static ReadableKeys Of(in WriteContext cx) => CommandUser.Of(cx) is { } user ? Of(cx.State, user, cx.Args, cx.Db.Database) : All;
+
+    /// <summary>The keys that SCAN shows. As in Redis these are all, unless <c>acl-strict-keyspace</c> is in force.</summary>
+    public static ReadableKeys ToList(in ReadContext cx) => cx.State.Users.IsStrict ? Of(cx.State, UserOf(cx), cx.Args, cx.Db.Database).ForListing(cx.Db.Meter) : All;
+
+    /// <summary>The same for KEYS.</summary>
+    public static ReadableKeys ToList(ChunkedContext cx, CommandArgs args) =>
+        cx is { State: { Users.IsStrict: true } state, User: { } user } ? Of(state, user, args, cx.Db.Database).ForListing(cx.Db.Meter) : All;
+
+    public static ReadableKeys Of(ClusterState state, Caller user, CommandArgs args, int database)
     {
         var isKnown = state.Table.TryFindRow(args, out var command);
         Invariant.Check(isKnown, "a command that runs has a row");
@@ -33,7 +44,7 @@ internal sealed class ReadableKeys
         var selectors = new List<Selector>();
         foreach (var selector in rights.Selectors)
         {
-            if (selector.Commands.Contains(command!, args))
+            if (selector.Databases.Contains(database) && selector.Commands.Contains(command!, args))
             {
                 selectors.Add(selector);
             }
@@ -67,6 +78,9 @@ internal sealed class ReadableKeys
 
     public bool ContainsAll(List<byte[]> keys, WorkMeter meter) => keys.TrueForAll(key => Contains(key, meter));
 
+    /// <summary>One pattern allows every key that begins so.</summary>
+    public bool ContainsPrefix(byte[] prefix) => _selectors?.Exists(selector => selector.HasPrefix(prefix, isWritten: false)) != false;
+
     public bool Contains(ReadOnlySpan<byte> key, WorkMeter meter)
     {
         if (_selectors is null)
@@ -77,12 +91,25 @@ internal sealed class ReadableKeys
         meter.Visit((long)_stepsPerKey * key.Length, _stepsPerKey);
         foreach (var selector in _selectors)
         {
-            if (selector.Reads(key))
+            if (IsListing ? selector.Lists(key) : selector.Reads(key))
             {
                 return true;
             }
         }
 
         return false;
+    }
+
+    private static Caller UserOf(in ReadContext cx) => cx.User ?? CommandUser.OfRead(cx.State, cx.Db, cx.Reply);
+
+    private ReadableKeys ForListing(WorkMeter meter)
+    {
+        if (_selectors is null)
+        {
+            return this;
+        }
+
+        meter.Visit(0, _stepsPerKey);
+        return new ReadableKeys(_selectors, _stepsPerKey) { IsListing = true, Ranges = new(_selectors.SelectMany(static selector => selector.KeyPrefixes)) };
     }
 }

@@ -15,10 +15,29 @@ internal static class Refusals
         ? NamelessRefusals.InScript(denial)
         : Encoding.Latin1.GetBytes("ERR ACL failure in script: " + Reason(denial, command, user));
 
+    /// <summary>The answer of ACL DRYRUN, which also names the database, the key or the channel.</summary>
+    /// <param name="database">The selected one.</param>
+    public static string OfDryRun(Denial denial, CommandSpec command, CommandArgs args, int at, string user, int database)
+    {
+        var name = Encoding.Latin1.GetString(CommandKeys.NameAt(command, args, at));
+        return $"User {user} has no permissions to " + denial switch
+        {
+            Denial.Command => $"run the '{command.DisplayName}' command",
+            Denial.Database when at > 0 => $"access database {name}",
+            Denial.Database when command.Reach.HasAllDatabases || command.Reach.HeardPrefixes is not null => "access all databases",
+            Denial.Database => $"access database {(command.Reach.HasFirstDatabase ? 0 : database)}",
+            Denial.Key => $"access the '{name}' key",
+            Denial.Keyspace => $"access the keys that '{command.DisplayName}' reaches, which acl-strict-keyspace demands",
+            _ => $"access the '{name}' channel",
+        };
+    }
+
     private static string Reason(Denial denial, CommandSpec command, string user) => denial switch
     {
         Denial.Command => $"User {user} has no permissions to run the '{command.DisplayName}' command",
+        Denial.Database => "No permissions to access database",
         Denial.Key => "No permissions to access a key",
+        Denial.Keyspace => $"No permissions to access the keys that '{command.DisplayName}' reaches, which acl-strict-keyspace demands",
         _ => "No permissions to access a channel",
     };
 }

@@ -104,7 +104,7 @@ internal static class RunAsCommands
         var args = cx.Args.From(CommandAt);
         var command = Find(args);
         var user = cx.State.Users.Find(cx.Db, cx.Args[1]) ?? User.Nobody;
-        if (user.Rights.Check(command, args, out var at, cx.Level) is var denial and not Denial.None)
+        if (user.Rights.Check(command, args, cx.State.Users.ScopeOf(cx.Db.Database, cx.Level), out var at) is var denial and not Denial.None)
         {
             if (ClientInfo.Behind(cx.Reply) is { } client)
             {

@@ -1,8 +1,6 @@
-using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Users;
 
@@ -10,14 +8,18 @@ namespace KvNode.Commands.Users;
 internal enum Denial
 {
     None,
+    Database,
     Command,
     Key,
+
+    /// <summary>Only <c>acl-strict-keyspace</c> forbids it. ACL LOG shows it as <see cref="Key"/>.</summary>
+    Keyspace,
     Login,
     Channel,
     Certificate,
 }
 
-/// <summary>Commands with the keys and the channels for which a user may run them. A user has one or more of these.</summary>
+/// <summary>Commands with the keys, channels and databases for which a user may run them. A user has one or more of these.</summary>
 /// <param name="isStrict">Commands that this program does not know are errors.</param>
 /// <param name="level">The cluster level that decides which rules there are.</param>
 internal sealed class Selector(bool isStrict, int level)
@@ -27,15 +29,22 @@ internal sealed class Selector(bool isStrict, int level)
 
     public CommandSet Commands { get; } = new();
 
+    public DatabaseSet Databases { get; set; } = DatabaseSet.All;
+
     public bool HasAllKeys { get; private set; }
 
     public bool HasAllChannels { get; private set; }
 
     public bool ReadsAllKeys => HasAllKeys || _keys.Exists(static pattern => pattern is { Reads: true, Text: "*" });
 
+    public bool HasSomeKeys => HasAllKeys || _keys.Count > 0;
+
+    /// <summary>Each key that it <see cref="Lists"/> begins with one of these.</summary>
+    public IEnumerable<byte[]> KeyPrefixes => HasAllKeys ? [[]] : _keys.Select(static pattern => pattern.Prefix);
+
     public int Patterns => _keys.Count + _channels.Count;
 
-    public bool IsUnrestricted => HasAllKeys && HasAllChannels && Commands.IsAll;
+    public bool IsUnrestricted => HasAllKeys && HasAllChannels && Databases.IsAll && Commands.IsAll;
 
     /// <summary>The rules of the keys, as Redis shows them.</summary>
     public string KeyRules => HasAllKeys ? "~*" : string.Join(' ', _keys.Select(static key => key.KeyRule));
@@ -45,7 +54,7 @@ internal sealed class Selector(bool isStrict, int level)
 
     /// <summary>The rules that make this selector anew.</summary>
     public IEnumerable<string> Rules =>
-        [.. Words(KeyRules), .. Words(ChannelRules), .. Commands.Rules];
+        [.. Words(KeyRules), .. Words(ChannelRules), .. Words(Databases.Rule), .. Commands.Rules];
 
     /// <summary>All of it, as ACL LIST shows it.</summary>
     public string Description => Describe(Commands.Description);
@@ -54,7 +63,8 @@ internal sealed class Selector(bool isStrict, int level)
     public string Written => Describe(Commands.Written);
 
     /// <summary>Equal for selectors that allow the same, in whichever order their rules came.</summary>
-    public string Canonical => string.Join(' ', [.. Words(KeyRules).Concat(Words(ChannelRules)).Order(StringComparer.Ordinal), Commands.Canonical]);
+    public string Canonical => string.Join(
+        ' ', [.. Words(KeyRules).Concat(Words(ChannelRules)).Order(StringComparer.Ordinal), .. Words(Databases.Rule), Commands.Canonical]);
 
     /// <summary>Takes a rule.</summary>
     /// <returns>A <see cref="RuleProblem"/>, or null.</returns>
@@ -83,10 +93,13 @@ internal sealed class Selector(bool isStrict, int level)
             case "nocommands":
                 return Commands.Apply("-@all");
             case "alldbs" when level >= ClusterLevel.Second:
-                // Valkey writes it for every user, and it is true of every user here.
+                Databases = DatabaseSet.All;
                 return null;
-            case "resetdbs" or ['d', 'b', '=', ..] when level >= ClusterLevel.Second:
-                return RuleProblem.Databases;
+            case "resetdbs":
+                Databases = DatabaseSet.None;
+                return null;
+            case ['d', 'b', '=', .. var list]:
+                return ApplyDatabases(list);
             default:
                 return rule[0] switch
                 {
@@ -100,29 +113,56 @@ internal sealed class Selector(bool isStrict, int level)
         }
     }
 
-    /// <param name="at">The key or the channel that is the reason: see <see cref="CommandKeys.NameAt"/>.</param>
-    public Denial Check(CommandSpec command, CommandArgs args, int entryLevel, out int at)
+    /// <param name="at">The database, the key or the channel that is the reason: see <see cref="CommandKeys.NameAt"/>.</param>
+    public Denial Check(CommandSpec command, CommandArgs args, in AccessScope scope, out int at)
     {
         at = 0;
+        if (!Databases.IsAll && !Databases.Allows(command, args, scope, out at))
+        {
+            return Denial.Database;
+        }
+
         if (!command.Flags.HasFlag(CommandFlags.NoAuth) && !Commands.Contains(command, args))
         {
             return Denial.Command;
         }
 
-        if (command.Reach.InnerCommandAt > 0 && !HasInner(args.From(command.Reach.InnerCommandAt), entryLevel))
+        if (command.Reach.InnerCommandAt > 0 && !HasInner(args.From(command.Reach.InnerCommandAt), scope))
         {
             return Denial.Command;
         }
 
-        if (!HasAllKeys && !HasKeys(command, args, entryLevel, ref at))
+        if (!HasAllKeys && !HasKeys(command, args, scope.Level, ref at))
         {
             return Denial.Key;
         }
 
-        return HasAllChannels || HasChannels(command, args, ref at) ? Denial.None : Denial.Channel;
+        at = 0;
+        if (scope.IsStrict && !UnnamedKeys.AllowsStrictly(this, command, args, scope.Databases))
+        {
+            return Denial.Keyspace;
+        }
+
+        return !command.Flags.HasFlag(CommandFlags.PubSub) || HasChannels(command, args, scope.IsStrict, ref at) ? Denial.None : Denial.Channel;
     }
 
-    public bool Reads(ReadOnlySpan<byte> key) => HasAllKeys || HasKey(key, isRead: true, isWritten: false);
+    /// <summary>The user may learn that the key exists, because it may read or write that key.</summary>
+    public bool Lists(ReadOnlySpan<byte> key) => HasKey(key, isRead: false, isWritten: false);
+
+    public bool Reads(ReadOnlySpan<byte> key) => HasKey(key, isRead: true, isWritten: false);
+
+    public bool HasKey(ReadOnlySpan<byte> key, bool isRead, bool isWritten)
+    {
+        foreach (var pattern in _keys)
+        {
+            if ((pattern.Reads || !isRead) && (pattern.Writes || !isWritten) && pattern.Matches(key))
+            {
+                return true;
+            }
+        }
+
+        return HasAllKeys;
+    }
 
     /// <summary>One pattern allows every key that begins so.</summary>
     public bool HasPrefix(byte[] prefix, bool isWritten) => HasAllKeys || _keys.Exists(pattern => (isWritten ? pattern.Writes : pattern.Reads) && pattern.Covers(prefix));
@@ -142,19 +182,30 @@ internal sealed class Selector(bool isStrict, int level)
     }
 
     /// <inheritdoc cref="CommandSet.IsAllAt"/>
-    public bool IsUnrestrictedAt(int entryLevel) => HasAllKeys && HasAllChannels && Commands.IsAllAt(entryLevel);
+    public bool IsUnrestrictedAt(int entryLevel) => HasAllKeys && HasAllChannels && Databases.IsAll && Commands.IsAllAt(entryLevel);
 
     /// <summary>Whether the user may run a command that stands within another one.</summary>
     /// <remarks>A script in there would run with all rights, because nothing tells it the user. The outer command itself refuses one that
     /// has a further one within.</remarks>
-    private bool HasInner(CommandArgs args, int entryLevel) =>
-        !CommandTable.Default.TryFindAtLevel(args, entryLevel, out var inner) || !FirstArity.Fits(inner, args.Count, entryLevel) || inner.Reach.InnerCommandAt > 0
-        || (inner.Acl.HasFlag(AclCategories.Scripting) ? IsUnrestrictedAt(entryLevel) : Check(inner, args, entryLevel, out _) == Denial.None);
+    private bool HasInner(CommandArgs args, in AccessScope scope) =>
+        !CommandTable.Default.TryFindAtLevel(args, scope.Level, out var inner) || !FirstArity.Fits(inner, args.Count, scope.Level) || inner.Reach.InnerCommandAt > 0
+        || (inner.Acl.HasFlag(AclCategories.Scripting) ? IsUnrestrictedAt(scope.Level) : Check(inner, args, scope, out _) == Denial.None);
 
     private string Describe(string commands) => string.Join(
-        ' ', [.. Words(KeyRules), .. HasAllChannels ? [] : (string[])["resetchannels"], .. Words(ChannelRules), commands]);
+        ' ', [.. Words(KeyRules), .. HasAllChannels ? [] : (string[])["resetchannels"], .. Words(ChannelRules), .. Words(Databases.Rule), commands]);
 
     private static string[] Words(string text) => text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+
+    private string? ApplyDatabases(string list)
+    {
+        var problem = DatabaseSet.Parse(list, out var databases);
+        if (problem is null)
+        {
+            Databases = databases;
+        }
+
+        return problem;
+    }
 
     private string? ApplyKey(string rule)
     {
@@ -209,7 +260,7 @@ internal sealed class Selector(bool isStrict, int level)
 
     private bool HasKeys(CommandSpec command, CommandArgs args, int entryLevel, ref int at)
     {
-        if (command.Reach.NeedsAllKeys?.Invoke(args) == true && !HasUnnamed(command.Reach.Right, entryLevel))
+        if (!UnnamedKeys.AllowsValues(this, command, args, entryLevel))
         {
             return false;
         }
@@ -237,23 +288,7 @@ internal sealed class Selector(bool isStrict, int level)
         return true;
     }
 
-    private bool HasUnnamed(UnnamedRight right, int entryLevel) =>
-        entryLevel >= ClusterLevel.Sixth && (right == UnnamedRight.ReadFound || (right == UnnamedRight.ReadAll && ReadsAllKeys));
-
-    private bool HasKey(ReadOnlySpan<byte> key, bool isRead, bool isWritten)
-    {
-        foreach (var pattern in _keys)
-        {
-            if ((pattern.Reads || !isRead) && (pattern.Writes || !isWritten) && pattern.Matches(key))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
-    private bool HasChannels(CommandSpec command, CommandArgs args, ref int at)
+    private bool HasChannels(CommandSpec command, CommandArgs args, bool isKeyspaceStrict, ref int at)
     {
         var end = command.Name switch
         {
@@ -267,59 +302,17 @@ internal sealed class Selector(bool isStrict, int level)
             {
                 return false;
             }
+
+            // A forged event could end another application's session. A subscriber without keys would wait for events in vain.
+            var isOfOthers = command is WriteCommand
+                ? !EventRights.Allows(this, args[at], args[at + 1], isKeyspaceStrict)
+                : isKeyspaceStrict && !HasSomeKeys && EventRights.IsForEvents(args[at]);
+            if (isOfOthers)
+            {
+                return false;
+            }
         }
 
         return true;
     }
-}
-
-/// <summary>The problems that a user's rule can have, in Redis's words.</summary>
-internal static class RuleProblem
-{
-    public const string UnknownCommand = "Unknown command or category name in ACL";
-
-    public const string Syntax = "Syntax error";
-
-    public const string SubcommandArgument = "Allowing first-arg of a subcommand is not supported";
-
-    public const string AfterAllKeys =
-        "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. "
-        + "Try 'resetkeys' to start with an empty list of patterns";
-
-    public const string AfterAllChannels =
-        "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. "
-        + "Try 'resetchannels' to start with an empty list of channels";
-
-    public const string Databases = "KvNode cannot restrict a user to some databases. Use key patterns, or write alldbs to allow all";
-
-    public const string NoSuchPassword = "The password you are trying to remove from the user does not exist";
-
-    public const string TooLong = "the rules of this user, or of all users, are too long";
-
-    public const string Hash = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters";
-
-    public static string Of(string rule, string problem) => $"Error in ACL SETUSER modifier '{rule}': {problem}";
-}
-
-/// <summary>A pattern of keys or channels in a user's rules, prepared when it is needed first. Any thread.</summary>
-internal sealed class AccessPattern(string text, bool reads = true, bool writes = true)
-{
-    private readonly byte[] _bytes = Encoding.Latin1.GetBytes(text);
-    private KeyMatcher? _matcher;
-
-    public string Text { get; } = text;
-
-    public bool Reads { get; } = reads;
-
-    public bool Writes { get; } = writes;
-
-    /// <summary>The rule that brings it, for a pattern of keys.</summary>
-    public string KeyRule => (Reads && Writes ? "~" : Reads ? "%R~" : "%W~") + Text;
-
-    public bool Matches(ReadOnlySpan<byte> name) => (_matcher ??= new KeyMatcher(_bytes)).Matches(name);
-
-    /// <summary>It matches the prefix with any ending.</summary>
-    public bool Covers(ReadOnlySpan<byte> prefix) => KeyPattern.MatchesAll(_bytes) || (Matches(prefix) && _matcher!.EndsWithStar);
-
-    public bool IsSame(ReadOnlySpan<byte> pattern) => pattern.SequenceEqual(_bytes);
 }

@@ -6,6 +6,7 @@ namespace KvNode.Commands.Users;
 internal sealed class User(string name, UserRights rights) : Caller(name)
 {
     private volatile UserRights _rights = rights;
+    private int _clients;
 
     public const string DefaultName = "default";
 
@@ -22,6 +23,27 @@ internal sealed class User(string name, UserRights rights) : Caller(name)
 
     /// <summary>Its connections end.</summary>
     public bool IsDeleted { get; private set; }
+
+    /// <summary>Counts a connection of this node, unless the user has all that its rule <c>maxclients=</c> allows.</summary>
+    public bool TryAddClient()
+    {
+        var max = _rights.ClientsMax;
+        while (true)
+        {
+            var clients = Volatile.Read(ref _clients);
+            if (max > 0 && clients >= max)
+            {
+                return false;
+            }
+
+            if (Interlocked.CompareExchange(ref _clients, clients + 1, clients) == clients)
+            {
+                return true;
+            }
+        }
+    }
+
+    public void RemoveClient() => Interlocked.Decrement(ref _clients);
 
     public void Change(UserRights rights)
     {

@@ -28,6 +28,12 @@ internal sealed class UserDirectory : IFeature
     private volatile bool _isPending;
     private long _revision;
     private bool _hasChanged;
+    private volatile bool _isStrict;
+    private volatile int _databases = StoreLimits.Databases;
+    private volatile int _usersWithBudget;
+
+    // These two settings at the end of the last entry.
+    private (bool IsStrict, int Databases) _settledRules = (false, StoreLimits.Databases);
 
     public static CommandSpec[] Commands => [.. LoginCommands.Table, .. AclCommands.Table];
 
@@ -73,6 +79,12 @@ internal sealed class UserDirectory : IFeature
         set => _isPending = value;
     }
 
+    /// <summary><c>acl-strict-keyspace</c> is in force: a user neither lists nor flushes the keys of others.</summary>
+    public bool IsStrict => _isStrict;
+
+    /// <summary>False: no user has the rule <c>work-budget=</c>, so no write has to look for its user.</summary>
+    public bool HasBudgets => _usersWithBudget > 0;
+
     /// <summary>The users have all changes up to this revision of the store. It grows when a user changes or is deleted. Read it before their rights.</summary>
     public long Revision => Volatile.Read(ref _revision);
 
@@ -93,6 +105,15 @@ internal sealed class UserDirectory : IFeature
 
     /// <summary>Whether a key of the system's database is that of a user.</summary>
     public static bool IsUser(ReadOnlySpan<byte> key) => key is [Kind, ..];
+
+    /// <param name="level">Within a log entry, its cluster level.</param>
+    public AccessScope ScopeOf(int database, int level = ClusterLevel.OfThisProgram) => new(database, level, _isStrict, _databases);
+
+    public void TakeSettings(ClusterSettings settings)
+    {
+        _isStrict = settings.IsKeyspaceStrict;
+        _databases = settings.Databases;
+    }
 
     public User? Find(ReadOnlySpan<byte> name) => _users.GetValueOrDefault(Encoding.Latin1.GetString(name));
 
@@ -138,6 +159,11 @@ internal sealed class UserDirectory : IFeature
     /// <summary>After the commands of each entry, while the meter is paused.</summary>
     public void EndEntry(WriteView view, int level)
     {
+        if (_settledRules != (_isStrict, _databases))
+        {
+            _hasChanged |= SettleRules();
+        }
+
         if (!_hasChanged)
         {
             return;
@@ -178,6 +204,8 @@ internal sealed class UserDirectory : IFeature
         var found = new HashSet<string>(StringComparer.Ordinal) { User.DefaultName };
         var ofDefault = UserRights.OfDefault();
         _bytes = 0;
+        TakeSettings(ClusterSettings.In(view));
+        _settledRules = (_isStrict, _databases);
         using (var system = new SystemDatabase(view))
         using (var records = view.Scan(new KeyRange { Start = [Kind], End = [Kind + 1], HasEnd = true }))
         {
@@ -216,7 +244,7 @@ internal sealed class UserDirectory : IFeature
         rights.GrantsAllChannels = grantsAllChannels;
         foreach (var rule in rules)
         {
-            if (rights.Apply(rule) is { } problem)
+            if ((ProblemAtLevel(rule, level) ?? rights.Apply(rule)) is { } problem)
             {
                 return RuleProblem.Of(rule, problem);
             }
@@ -281,6 +309,32 @@ internal sealed class UserDirectory : IFeature
         return true;
     }
 
+    /// <summary>The result that release 1.5.0 has for a rule which it does not know.</summary>
+    private static string? ProblemAtLevel(string rule, int level)
+    {
+        if (UserRights.LevelOf(rule) <= level)
+        {
+            return null;
+        }
+
+        return level >= ClusterLevel.Second && rule.Trim('(', ')').Split(' ').Any(UserRights.IsOfDatabases) ? RuleProblem.Databases : RuleProblem.Syntax;
+    }
+
+    /// <summary>A setting that decides about rights counts as a change of the users that it concerns. So a command that a lagging node has admitted is
+    /// checked again, and so is each listener.</summary>
+    /// <returns>True if it concerns a user.</returns>
+    private bool SettleRules()
+    {
+        var isStrictnessNew = _settledRules.IsStrict != _isStrict;
+        _settledRules = (_isStrict, _databases);
+        var concerned = All.Where(user => isStrictnessNew ? !user.IsUnrestricted : user.Rights.Selectors.Exists(static selector => !selector.Databases.IsAll)).ToList();
+        concerned.ForEach(user => Changed?.Invoke(user));
+        return concerned.Count > 0;
+    }
+
+    private void CountBudgets(UserRights? before, UserRights? after) =>
+        _usersWithBudget += (after?.WorkBudgetMs > 0 ? 1 : 0) - (before?.WorkBudgetMs > 0 ? 1 : 0);
+
     private static UserRights RightsOf(ReadOnlySpan<byte> record) => UserRights.From(Encoding.Latin1.GetString(record).Split('\n'));
 
     /// <summary>People revoke a user by writing <c>off</c> into its line. Its open connections could switch it on again, so they end, as those of a
@@ -304,7 +358,9 @@ internal sealed class UserDirectory : IFeature
             return;
         }
 
-        if (_users.TryGetValue(name, out var user))
+        var user = _users.GetValueOrDefault(name);
+        CountBudgets(user?.Rights, rights);
+        if (user is not null)
         {
             _hasChanged = true;
             user.Change(rights);
@@ -328,6 +384,7 @@ internal sealed class UserDirectory : IFeature
         }
 
         var user = _users[name];
+        CountBudgets(user.Rights, after: null);
         _users = _users.Remove(name);
         _hasChanged = true;
         user.Delete();

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using KvNode.Commands.Settings;
@@ -17,6 +18,8 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     /// <summary>Stands for the password's hash in a login by a client's certificate. No password has it. ON THE WIRE.</summary>
     public const string CertifiedHash = "certificate";
 
+    private const string BudgetRule = "work-budget=";
+    private const string ClientsRule = "maxclients=";
     private const string Sanitizes = "sanitize-payload";
     private const string SkipsSanitizing = "skip-sanitize-payload";
 
@@ -39,6 +42,15 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
 
     /// <summary>The hashes, in the order in which they came.</summary>
     public IReadOnlyList<string> Passwords => _passwords;
+
+    /// <summary>Lowers the setting <c>work-budget</c> for this user; 0: it does not.</summary>
+    public long WorkBudgetMs { get; private set; }
+
+    /// <summary>The connections that the user may have at each node; 0: no limit.</summary>
+    public long ClientsMax { get; private set; }
+
+    /// <summary>The lowest cluster level at which all members know its rules.</summary>
+    public int Level => Rules.Max(LevelOf);
 
     /// <summary>The first one has the rules that stand alone.</summary>
     public List<Selector> Selectors { get; } = [new(isStrict, level)];
@@ -74,24 +86,29 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     /// <summary>Equal for users with the same logins and rights, in whichever order their rules came.</summary>
     public string Canonical => string.Join('\n',
     [
-        IsOn ? "on" : "off", HasNoPassword ? "nopass" : "", .. _passwords.Order(StringComparer.Ordinal),
+        IsOn ? "on" : "off", HasNoPassword ? "nopass" : "", .. _passwords.Order(StringComparer.Ordinal), .. LimitRules,
         .. Selectors.Select(static selector => selector.Canonical).Order(StringComparer.Ordinal),
     ]);
 
-    /// <summary>Both allow the same commands, keys and channels, whatever the passwords are.</summary>
+    /// <summary>Both allow the same commands, keys, channels and databases, whatever the passwords are.</summary>
     public bool HasReachOf(UserRights other) => ReferenceEquals(this, other)
         || Selectors.Select(static selector => selector.Description).SequenceEqual(other.Selectors.Select(static selector => selector.Description), StringComparer.Ordinal);
 
     /// <summary>Both accept the same logins, and allow the same.</summary>
     public bool IsSameAs(UserRights other) => IsOn == other.IsOn && HasNoPassword == other.HasNoPassword
-        && _passwords.SequenceEqual(other._passwords, StringComparer.Ordinal) && HasReachOf(other);
+        && _passwords.SequenceEqual(other._passwords, StringComparer.Ordinal) && HasReachOf(other)
+        && WorkBudgetMs == other.WorkBudgetMs && ClientsMax == other.ClientsMax;
 
     /// <summary>The rules that make the user anew.</summary>
     public IEnumerable<string> Rules =>
     [
-        .. Flags, .. _passwords.Select(static hash => "#" + hash), .. Selectors[0].Rules,
+        .. Flags, .. _passwords.Select(static hash => "#" + hash), .. Selectors[0].Rules, .. LimitRules,
         .. Selectors.Skip(1).Select(static selector => $"({string.Join(' ', selector.Rules)})"),
     ];
+
+    private IEnumerable<string> LimitRules =>
+        new[] { (Name: BudgetRule, Value: WorkBudgetMs), (Name: ClientsRule, Value: ClientsMax) }
+            .Where(static limit => limit.Value > 0).Select(static limit => limit.Name + limit.Value.ToString(CultureInfo.InvariantCulture));
 
     private string FirstChannels => GrantsAllChannels ? "allchannels" : "resetchannels";
 
@@ -109,6 +126,17 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
 
         return rights;
     }
+
+    /// <summary>The cluster level that a rule needs, which may be a whole selector. Release 1.5.0 refuses the rules of level 7 in a command, but
+    /// would skip them in a stored user, and so give that user more rights.</summary>
+    public static int LevelOf(string rule)
+    {
+        var words = rule is ['(', .. var inner, ')'] ? inner.Split(' ') : [rule];
+        return Array.Exists(words, static word => IsOfDatabases(word) || IsLimit(word)) ? ClusterLevel.Seventh : ClusterLevel.First;
+    }
+
+    public static bool IsOfDatabases(string rule) =>
+        rule.StartsWith("db=", StringComparison.OrdinalIgnoreCase) || rule.Equals("resetdbs", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Joins the rules of a selector, which may be several words.</summary>
     /// <returns>The problem, or null.</returns>
@@ -193,6 +221,7 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
                 {
                     '>' or '#' or '<' or '!' => ApplyPassword(rule),
                     '(' when rule[^1] == ')' => ApplySelector(rule[1..^1]),
+                    _ when IsLimit(rule) => ApplyLimit(rule),
                     _ => Selectors[0].Apply(rule),
                 };
         }
@@ -212,15 +241,14 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
         return false;
     }
 
-    /// <param name="at">The key or the channel that is the reason.</param>
-    /// <param name="entryLevel">Within a log entry, its cluster level: each node must decide alike.</param>
-    public Denial Check(CommandSpec command, CommandArgs args, out int at, int entryLevel = ClusterLevel.OfThisProgram)
+    /// <param name="at">The database, the key or the channel that is the reason.</param>
+    public Denial Check(CommandSpec command, CommandArgs args, in AccessScope scope, out int at)
     {
-        var reason = Denial.Command;
+        var reason = Denial.None;
         at = 0;
         foreach (var selector in Selectors)
         {
-            var denial = selector.Check(command, args, entryLevel, out var place);
+            var denial = selector.Check(command, args, scope, out var place);
             if (denial == Denial.None)
             {
                 return Denial.None;
@@ -235,11 +263,42 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
         return reason;
     }
 
-    private string Describe(Func<Selector, string> textOf) => string.Join(
-        ' ', [.. Flags, .. _passwords.Select(static hash => "#" + hash), textOf(Selectors[0]), .. Selectors.Skip(1).Select(selector => $"({textOf(selector)})")]);
+    private static bool IsLimit(string rule) =>
+        rule.StartsWith(BudgetRule, StringComparison.OrdinalIgnoreCase) || rule.StartsWith(ClientsRule, StringComparison.OrdinalIgnoreCase);
+
+    private string Describe(Func<Selector, string> textOf) => string.Join(' ',
+    [
+        .. Flags, .. _passwords.Select(static hash => "#" + hash), textOf(Selectors[0]), .. LimitRules,
+        .. Selectors.Skip(1).Select(selector => $"({textOf(selector)})"),
+    ]);
+
+    private string? ApplyLimit(string rule)
+    {
+        var isBudget = rule.StartsWith(BudgetRule, StringComparison.OrdinalIgnoreCase);
+        var max = isBudget ? CommandLimits.WorkBudgetMs.Max : int.MaxValue;
+        var digits = rule[(isBudget ? BudgetRule : ClientsRule).Length..];
+        if (HasBlanks(digits) || !long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var value) || value > max)
+        {
+            return RuleProblem.Outside(max);
+        }
+
+        if (isBudget)
+        {
+            WorkBudgetMs = value;
+        }
+        else
+        {
+            ClientsMax = value;
+        }
+
+        return null;
+    }
 
     private void Reset()
     {
+        WorkBudgetMs = 0;
+        ClientsMax = 0;
+        Selectors[0].Databases = DatabaseSet.All;
         foreach (var rule in (string[])["resetpass", "resetkeys", FirstChannels, "off", Sanitizes, "clearselectors", "-@all"])
         {
             _ = Apply(rule);
@@ -276,6 +335,11 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
         _ = selector.Apply(FirstChannels);
         foreach (var rule in rules.Split(' ', StringSplitOptions.RemoveEmptyEntries))
         {
+            if (IsLimit(rule))
+            {
+                return RuleProblem.LimitInSelector;
+            }
+
             if (selector.Apply(rule) is { } problem)
             {
                 return problem;

@@ -7,7 +7,7 @@ using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Indexes;
 
-/// <summary>A query shows keys that it does not name. So one selector of the user must have the command, and all keys of each prefix of the index.</summary>
+/// <summary>A query shows keys that it does not name. So one selector of the user must have the command, database 0, and all keys of each prefix of the index.</summary>
 /// <param name="Writes">The command changes the index, so it needs the right to write these keys.</param>
 internal readonly record struct IndexRights(ClusterState State, string User, bool Writes)
 {
@@ -50,7 +50,7 @@ internal readonly record struct IndexRights(ClusterState State, string User, boo
                 continue;
             }
 
-            if (Array.TrueForAll(schema.Prefixes, prefix => selector.HasPrefix(prefix, writes)))
+            if (selector.Databases.Contains(0) && Array.TrueForAll(schema.Prefixes, prefix => selector.HasPrefix(prefix, writes)))
             {
                 return Denial.None;
             }

@@ -34,6 +34,7 @@ internal static class QueryCommands
         new ReadCommand("FT._LIST", 1, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, "Returns the names of all indexes.", List)
         {
             Level = ClusterLevel.Third,
+            Reach = new() { HasFirstDatabase = true },
             Routing = new() { Crossing = Crossing.Anchor },
         },
         new LocalCommand("FT.CURSOR", -4, CommandFlags.NoScript | CommandFlags.Slow, SearchFeature.Group,
@@ -156,7 +157,17 @@ internal static class QueryCommands
     {
         var search = cx.State.Feature<SearchFeature>();
         var view = cx.Db;
-        cx.Reply.Bulks([.. IndexCatalog.Names(view).Where(name => search.Find(view, name) is not null).Select(ByteStrings.ToBytes)], isSet: true);
+        var rights = new IndexRights(cx.State, UserOf(cx.Reply), Writes: false);
+        var names = new List<byte[]>();
+        foreach (var name in IndexCatalog.Names(view))
+        {
+            if (search.Find(view, name) is { } schema && (!cx.State.Users.IsStrict || rights.FindReason(cx.Args, schema) is null))
+            {
+                names.Add(name.ToBytes());
+            }
+        }
+
+        cx.Reply.Bulks([.. names], isSet: true);
     }
 
     private static void Aggregate(ref ReadContext cx, IndexView index, SearchArgs args)

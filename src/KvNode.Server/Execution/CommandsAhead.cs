@@ -88,13 +88,20 @@ internal sealed class CommandsAhead(CommandTable table)
     /// <returns>Null when it is malformed or unknown.</returns>
     public CommandSpec? Parse(ref ReadOnlySpan<byte> rest, ref ArgRange[] ranges, out CommandArgs args)
     {
+        var database = 0;
+        return Parse(ref rest, ref ranges, ref database, out args);
+    }
+
+    /// <summary>The same, and follows that SELECT.</summary>
+    public CommandSpec? Parse(ref ReadOnlySpan<byte> rest, ref ArgRange[] ranges, scoped ref int database, out CommandArgs args)
+    {
         var spec = ParseOne(ref rest, ref ranges, out args);
         if (!ReferenceEquals(spec, _select))
         {
             return spec;
         }
 
-        _ = DatabaseOf(args);
+        database = DatabaseOf(args);
         return ParseOne(ref rest, ref ranges, out args);
     }
 

@@ -66,7 +66,7 @@ internal sealed partial class Executor
     private bool RunWithinBudget(CommandsAhead commands, uint count, ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
         var replyAt = replies.Mark();
-        var before = new UndoPoint(view, State, Channels, level);
+        var before = new UndoPoint(view, State, Channels, level, CommandUser.BudgetMsOfSender(State));
         State.Users.BeginTransaction();
         var hasRefused = RunCommands(commands, ref count, ref rest, view, replies, level, before.Budget, out var refusal);
         refusal ??= State.Space.IsExceeded ? OutcomeError.OnReserve : null;
@@ -187,7 +187,7 @@ internal sealed partial class Executor
             if (budget is null)
             {
                 view.Meter.Stop();
-                budget = WorkBudget.In(view, State.OwnMemory);
+                budget = CommandUser.BudgetOfRead(State, view, replies.Writer);
                 view.Meter.Start(budget.Value.WorkMax, budget.Value.BytesMax);
             }
 

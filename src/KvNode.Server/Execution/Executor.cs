@@ -413,12 +413,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     }
 
     private bool IsStillPermitted(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> rest, in Replies replies, int level) =>
-        Rights.Admits(_users.Current, replies.Batch?.Runs[replies.Run].Login, spec, args, replies.Writer, rest, level);
+        Rights.Admits(_users.Current, replies.Batch?.Runs[replies.Run].Login, spec, args, replies.Writer, rest, State.Users.ScopeOf(_writes.Database, level));
 
     private void WriteWithinBudget(WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level)
     {
         var replyAt = replies.Writer.Length;
-        var before = new UndoPoint(view, State, Channels, level);
+        var before = new UndoPoint(view, State, Channels, level, CommandUser.BudgetMsOfSender(State));
         var refusal = OutcomeError.OnReserve;
         try
         {
@@ -531,7 +531,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     private void RunRead(ref ReadOnlySpan<byte> reads, KeyspaceView view, in Replies replies, ClientLogin? rechecked)
     {
         var spec = _reads.Next(ref reads, view, out var args);
-        if (rechecked is not null && !Rights.Admits(rechecked, spec!, args, replies.Writer, reads))
+        if (rechecked is not null && !Rights.Admits(rechecked, spec!, args, view.Database, replies.Writer, reads))
         {
             _reads.SkipInner(spec, args, ref reads, view);
             return;
@@ -561,7 +561,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             else
             {
                 _ = spec.Stats.Calls.Add();
-                ReadStep.Run((ChunkedCommand)spec, args, view, replies.Writer);
+                ReadStep.Run((ChunkedCommand)spec, args, view, replies.Writer, State);
             }
 
             return true;

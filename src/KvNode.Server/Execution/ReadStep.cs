@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -29,12 +30,12 @@ internal static class ReadStep
         }
     }
 
-    public static void Run(ChunkedCommand command, CommandArgs args, KeyspaceView view, RespWriter reply)
+    public static void Run(ChunkedCommand command, CommandArgs args, KeyspaceView view, RespWriter reply, ClusterState state)
     {
         var replyAt = reply.Length;
         try
         {
-            command.RunWithinStep(args, view, reply);
+            command.RunWithinStep(args, view, reply, state, CommandUser.OfRead(state, view, reply));
         }
         catch (IOException e) when (StoreDamage.Explains(e))
         {

@@ -131,7 +131,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     {
         var reply = front.Output.BeginOwn();
         var args = sent;
-        var admission = _gate.Admit(ref args, reply, out var spec);
+        var admission = _gate.Admit(ref args, _transaction.Database, reply, out var spec);
         if (admission == Admission.Doubtful)
         {
             _doubtful = sent.Raw.ToArray();
@@ -338,11 +338,11 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     private List<byte[]> TakeNames(PendingCommand command)
     {
         List<byte[]> names = [.. command.Args.CopyFrom(1)];
-        var user = front.Session.Client.Login;
+        var client = front.Session.Client;
         var mayJoin = FrontSubscriptions.Subscribes(command.Spec) && front.Fronts.Users.AreEqual && front.Session.Services.Executor.State.ClientRenames is null;
         ArgRange[] ranges = [];
         while (mayJoin && CommandReader.TryParse(_received.FirstSpan, ref ranges, out var next, out var bytes) && next.Count > 1
-            && Ascii.EqualsIgnoreCase(next[0], command.Spec.Name) && user.Rights.Check(command.Spec, next, out _) == Denial.None)
+            && Ascii.EqualsIgnoreCase(next[0], command.Spec.Name) && client.Check(command.Spec, next, out _) == Denial.None)
         {
             names.AddRange(next.CopyFrom(1));
             _received = _received.Slice(bytes);

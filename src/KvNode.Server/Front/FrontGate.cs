@@ -38,7 +38,8 @@ internal sealed class FrontGate(FrontParts front)
 
     /// <param name="args">Gets the command's true name.</param>
     /// <param name="spec">Null: it is not known.</param>
-    public Admission Admit(scoped ref CommandArgs args, RespWriter reply, out CommandSpec? spec)
+    /// <param name="database">The one in which the command would run.</param>
+    public Admission Admit(scoped ref CommandArgs args, int database, RespWriter reply, out CommandSpec? spec)
     {
         spec = null;
         if (!_services.Startup.IsOpen && !(front.Fronts.ClientTable.TryFindForClients(args, out var health) && _services.Startup.LetsPass(health)))
@@ -65,7 +66,8 @@ internal sealed class FrontGate(FrontParts front)
             return Admission.Refused;
         }
 
-        if (!spec.Flags.HasFlag(CommandFlags.NoAuth) && _services.Startup.IsOpen && AdmitUser(spec, args, reply) is not Admission.Admitted and var verdict)
+        if (!spec.Flags.HasFlag(CommandFlags.NoAuth) && _services.Startup.IsOpen
+            && AdmitUser(spec, args, _client.ScopeOf(database), reply) is not Admission.Admitted and var verdict)
         {
             if (verdict == Admission.Refused)
             {
@@ -99,15 +101,15 @@ internal sealed class FrontGate(FrontParts front)
         HasCaughtUp = true;
     }
 
-    private Admission AdmitUser(CommandSpec spec, CommandArgs args, RespWriter reply)
+    private Admission AdmitUser(CommandSpec spec, CommandArgs args, in AccessScope scope, RespWriter reply)
     {
         if (!_client.IsLoggedIn)
         {
-            return Doubt(reply, _services.Executor.State.Users.IsPending ? RespError.Loading : RespError.AuthRequired);
+            return Doubt(reply, _services.Executor.State.Users.IsPending ? RespError.Loading : _client.LoginRefusal);
         }
 
         var user = _client.Login;
-        if (!user.IsUnrestricted && user.Rights.Check(spec, args, out var at) is not Denial.None and var denial)
+        if (!user.IsUnrestricted && user.Rights.Check(spec, args, scope, out var at) is not Denial.None and var denial)
         {
             if (!HasCaughtUp)
             {
@@ -118,10 +120,10 @@ internal sealed class FrontGate(FrontParts front)
             return Admission.Refused;
         }
 
-        return AdmitAtOtherShards(spec, args, reply);
+        return AdmitAtOtherShards(spec, args, scope, reply);
     }
 
-    private Admission AdmitAtOtherShards(CommandSpec spec, CommandArgs args, RespWriter reply)
+    private Admission AdmitAtOtherShards(CommandSpec spec, CommandArgs args, in AccessScope scope, RespWriter reply)
     {
         var (others, login) = (front.Fronts.Users, front.Session.Connection.Login);
         if (others.AreEqual)
@@ -140,7 +142,7 @@ internal sealed class FrontGate(FrontParts front)
         if (refusing is null)
         {
             _vetted = login;
-            refusing = others.FindRefusing(login.User, spec, args);
+            refusing = others.FindRefusing(login.User, spec, args, scope);
         }
 
         if (refusing is not { } shard)

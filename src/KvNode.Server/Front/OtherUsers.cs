@@ -21,12 +21,12 @@ internal sealed class OtherUsers(Fronts fronts)
     public bool AreEqual => _byShard.Count == 0;
 
     /// <summary>Finds a shard that would refuse the command.</summary>
-    public ulong? FindRefusing(User user, CommandSpec spec, CommandArgs args)
+    public ulong? FindRefusing(User user, CommandSpec spec, CommandArgs args, in AccessScope scope)
     {
         foreach (var (shard, users) in _byShard)
         {
             // The commands within a script meet only the rights of its own shard.
-            if (!users.TryGetValue(user.Name, out var rights) || rights.Check(spec, args, out _) != Denial.None
+            if (!users.TryGetValue(user.Name, out var rights) || rights.Check(spec, args, scope, out _) != Denial.None
                 || (spec.RunsScript && !rights.IsUnrestricted && !rights.HasReachOf(user.Rights)))
             {
                 return shard;

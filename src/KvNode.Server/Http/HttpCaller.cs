@@ -16,9 +16,6 @@ namespace KvNode.Server.Http;
 /// <remarks>HTTP/1.1 brings one request after another, so one request at a time uses this.</remarks>
 internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
 {
-    /// <summary>The error after <see cref="TrySelectAsync"/> has failed.</summary>
-    public const string NoDatabase = "ERR DB index is out of range";
-
     // The session runs a command on the thread that brings it. The reply must not run the rest of a request under the session's lock.
     private readonly Pipe _commands = new(PipeOptionsWith(PipeScheduler.Inline));
     private readonly Pipe _replies = new(PipeOptionsWith(PipeScheduler.ThreadPool));
@@ -72,6 +69,12 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
 
     /// <summary>The error of the last command of <see cref="TryAsync"/> that has failed.</summary>
     public string LastError { get; private set; } = "";
+
+    /// <summary>The last login has failed for the user's rule <c>maxclients=</c>.</summary>
+    public bool HasTooManyClients => Ascii.Equals(LastError, LoginCommands.TooManyClients);
+
+    /// <summary>The error after <see cref="TrySelectAsync"/> has failed.</summary>
+    public string SelectError => LastError == "NOPERM No permissions to access database" ? LastError : "ERR DB index is out of range";
 
     /// <summary>The session is over, or has a part of a command whose rest never came. The connection is of no use then.</summary>
     public bool HasEnded => _isOver || _isBroken;
@@ -179,6 +182,7 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
         }
 
         _login = null;
+        LastError = "";
         foreach (var (name, password) in Credentials.Read(login))
         {
             Add(CommandArgs.Encode("AUTH"u8.ToArray(), name, password));
@@ -186,6 +190,11 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
             {
                 (_login, _rights) = (login, Client.User.Rights);
                 return true;
+            }
+
+            if (HasTooManyClients)
+            {
+                break;
             }
         }
 

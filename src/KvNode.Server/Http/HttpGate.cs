@@ -107,7 +107,13 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
 
     private async ValueTask<HttpCaller?> LoginAsync(HttpContext context, HttpCaller caller, string login)
     {
-        if (!await caller.TryLoginAsync(login) || (caller.IsLockedOut() && caller.Client.User.Rights.HasNoPassword))
+        var isLoggedIn = await caller.TryLoginAsync(login);
+        if (!isLoggedIn && caller.HasTooManyClients)
+        {
+            return await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, caller.LastError);
+        }
+
+        if (!isLoggedIn || (caller.IsLockedOut() && caller.Client.User.Rights.HasNoPassword))
         {
             return await ChallengeAsync(context, "the name or the password is wrong");
         }

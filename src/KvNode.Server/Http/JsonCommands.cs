@@ -43,7 +43,7 @@ internal sealed class JsonCommands(HttpSettings settings)
         var isList = isTransaction || path.EndsWith("/pipeline", StringComparison.Ordinal);
         using var text = new RespWriter();
         var problem = TryTranslate(WithoutMark(body.Span), isList, context, text, out var count)
-            ?? (await caller.TrySelectAsync(settings.Database, database.Span) ? null : HttpCaller.NoDatabase);
+            ?? (await caller.TrySelectAsync(settings.Database, database.Span) ? null : caller.SelectError);
         if (problem is not null)
         {
             await HttpGate.RefuseAsync(context.Response, StatusCodes.Status400BadRequest, problem);
@@ -59,7 +59,7 @@ internal sealed class JsonCommands(HttpSettings settings)
         using var text = new RespWriter();
         UpstashCommand.Write(text, path, body.Span, context.Request.QueryString.Value);
         var problem = !IsAllowed(CommandReader.Parse(text.Written), context) ? Forbid(context)
-            : !await caller.TrySelectAsync(settings.Database, path.Database.Span) ? HttpCaller.NoDatabase
+            : !await caller.TrySelectAsync(settings.Database, path.Database.Span) ? caller.SelectError
             : null;
         await (problem is null
             ? RunAsync(context, caller, text, count: 1, isTransaction: false, isList: false)

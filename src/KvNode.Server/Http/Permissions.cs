@@ -3,7 +3,6 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Http;
 
@@ -31,20 +30,34 @@ internal static class Permissions
 
             // No request can have a SELECT. It stands for the number of a database in the path, which needs that permission.
             var isSendable = Ascii.EqualsIgnoreCase(args[0], "SELECT"u8) || isAllowedOverHttp(args);
-            json.Raw(isSendable && MayRun(caller.Services, user, args) ? "true"u8 : "false"u8);
+            json.Raw(isSendable && MayRun(caller, user, args) ? "true"u8 : "false"u8);
             commands = commands[length..];
         }
 
         json.Raw("]}"u8);
     }
 
-    private static bool MayRun(SessionServices services, User user, CommandArgs args)
+    private static bool MayRun(HttpCaller caller, User user, CommandArgs args)
     {
-        if (services.Executor.State.ClientRenames is { } renames && (!renames.TryTranslate(ref args) || renames.RefusalOfTwin(args) is not null))
+        if (caller.Services.Executor.State.ClientRenames is { } renames && (!renames.TryTranslate(ref args) || renames.RefusalOfTwin(args) is not null))
         {
             return false;
         }
 
-        return CommandTable.Default.TryFindForClients(args, out var spec) && spec.ArityFits(args.Count) && user.Rights.Check(spec, args, out _) == Denial.None;
+        if (!CommandTable.Default.TryFindForClients(args, out var spec) || !spec.ArityFits(args.Count))
+        {
+            return false;
+        }
+
+        // The page asks before a database is chosen, so any database of the user counts.
+        foreach (var selector in user.Rights.Selectors)
+        {
+            if (selector.Check(spec, args, caller.Client.ScopeOf(selector.Databases.First), out _) == Denial.None)
+            {
+                return true;
+            }
+        }
+
+        return spec.Name == "SELECT" && user.Rights.MayRun(spec, args);
     }
 }

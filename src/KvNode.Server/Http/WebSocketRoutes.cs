@@ -48,7 +48,7 @@ internal sealed class WebSocketRoutes
 
         if (!await caller.TrySelectAsync(_settings.Database, path.Database.Span))
         {
-            await HttpGate.RefuseAsync(context.Response, StatusCodes.Status400BadRequest, HttpCaller.NoDatabase);
+            await HttpGate.RefuseAsync(context.Response, StatusCodes.Status400BadRequest, caller.SelectError);
             return;
         }
 

@@ -117,7 +117,7 @@ internal sealed class WebdisRoutes(HttpSettings settings)
         {
             // Released clients know one body for all causes, so the web UI reads the cause from a header.
             context.Response.Headers["KvNode-Select-Error"] = Uri.EscapeDataString(caller.LastError);
-            await answer.WriteAsync(context, new ReadOnlySequence<byte>(Encoding.ASCII.GetBytes($"-{HttpCaller.NoDatabase}\r\n")));
+            await answer.WriteAsync(context, new ReadOnlySequence<byte>(Encoding.ASCII.GetBytes($"-{caller.SelectError}\r\n")));
             return;
         }
 

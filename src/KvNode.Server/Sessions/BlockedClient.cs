@@ -179,7 +179,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
 
     private byte[]? RefusalOf(PendingCommand command)
     {
-        var denial = client.Login.Rights.Check(command.Spec, command.Args, out var at);
+        var denial = client.Check(command.Spec, command.Args, out var at);
         if (denial == Denial.None)
         {
             return null;

@@ -153,7 +153,12 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
         }
 
         _began = Stopwatch.GetTimestamp();
-        await walk.Run(new ChunkedContext(command.Args.CopyFrom(0), view, reply, () => DrainAsync(chunked), () => _gone) { Pause = PauseAsync });
+        await walk.Run(new ChunkedContext(command.Args.CopyFrom(0), view, reply, () => DrainAsync(chunked), () => _gone)
+        {
+            Pause = PauseAsync,
+            State = services.Executor.State,
+            User = connection.Login.User,
+        });
         return true;
     }
 

@@ -306,6 +306,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         {
             _ = Interlocked.Add(ref _furtherChannels, session.Connection.IsFurtherChannel ? -1 : 0);
             _tally.Remove(session.Info);
+            session.Client.Counted.End();
         }
 
         return session;

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
@@ -20,13 +21,16 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     private static readonly User OfSentinelPort = new(User.DefaultName, UserRights.OfDefault());
 
     private static readonly byte[] MonitorCommand = CommandArgs.Encode("MONITOR"u8.ToArray());
-    private static readonly byte[] TrackingCommand = CommandArgs.Encode("CLIENT"u8.ToArray(), "TRACKING"u8.ToArray());
+    private static readonly byte[][] ReplicaCommands = [CommandArgs.Encode("PSYNC"u8.ToArray(), "?"u8.ToArray(), "-1"u8.ToArray()), CommandArgs.Encode("SYNC"u8.ToArray())];
 
     private readonly SessionServices _services;
     private readonly ClientConnection _connection;
     private readonly Reader _reader;
     private ReplyMode _replyMode;
     private volatile bool _hasOtherRights;
+
+    // The client needs no password, but its user has all connections that it may have.
+    private bool _lacksRoom;
 
     // The user that the client's certificate names, until the first login. A node that starts or lags may not know that user yet.
     private byte[]? _certifiedName;
@@ -46,6 +50,14 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public ClientInfo Info { get; }
 
     public QueuedTransaction Queued { get; }
+
+    public CountedLogin Counted { get; } = new();
+
+    /// <summary>The one that the client's next command speaks of, also after a queued SELECT.</summary>
+    public int Database => Queued.IsOpen ? Queued.Database : Info.Database;
+
+    /// <summary>The error for a command of a client that is not logged in.</summary>
+    public ReadOnlySpan<byte> LoginRefusal => _lacksRoom ? LoginCommands.TooManyClients : RespError.AuthRequired;
 
     public Reader Reader => _reader;
 
@@ -88,17 +100,42 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
     private UserDirectory Users { get; }
 
-    public bool TryLogin(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password)
+    /// <summary>The gate admits nothing that an entry of the cluster's present level would refuse.</summary>
+    public AccessScope ScopeOf(int database) => Users.ScopeOf(database, Math.Max(_services.Engine.ClusterLevel, ClusterLevel.Minimum));
+
+    /// <summary>Checks the user's rights for the client's next command.</summary>
+    /// <param name="at">The database, the key or the channel that is the reason.</param>
+    public Denial Check(CommandSpec spec, CommandArgs args, out int at) => Login.Rights.Check(spec, args, ScopeOf(Database), out at);
+
+    public bool MayHear(ReadOnlySpan<byte> body)
+    {
+        var user = Login;
+        if (user.IsUnrestricted)
+        {
+            return true;
+        }
+
+        var message = new ReplyReader(body);
+        var channel = message.ReadText();
+        return EventRights.MayHear(user.Rights, channel, message.ReadText(), Users.IsStrict);
+    }
+
+    public LoginOutcome LogIn(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password)
     {
         var user = Users.Find(name) ?? User.Nobody;
         var hash = PasswordHash.Of(password);
         if (Users.IsPending || !user.Rights.Accepts(hash))
         {
-            return false;
+            return LoginOutcome.WrongPassword;
+        }
+
+        if (!TryCountFor(user))
+        {
+            return LoginOutcome.TooManyClients;
         }
 
         LogIn(user, hash);
-        return true;
+        return LoginOutcome.Accepted;
     }
 
     /// <summary>Takes the login that a client has at the node of its front.</summary>
@@ -428,7 +465,14 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
             return false;
         }
 
+        // A client whose user has no room keeps its name for the next attempt, and must not become the user default meanwhile.
+        var name = _certifiedName;
         LogIn(user, UserRights.CertifiedHash);
+        if (_lacksRoom)
+        {
+            _certifiedName = name;
+        }
+
         return true;
     }
 
@@ -436,15 +480,26 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     {
         _certifiedName = null;
         Become(user, passwordHash);
-        if (Info.IsMonitor || IsSubscriber)
+        if (Info.IsMonitor || IsSubscriber || Info.Tracking?.Options is { Prefixes.Length: > 0 })
         {
             // No later change of the former user reaches this connection.
             NoteChange(user);
         }
     }
 
+    /// <summary>A client of a front counts at the node of that front, and not at each shard again.</summary>
+    private bool TryCountFor(User user) =>
+        Counted.TryMoveTo(_connection.IsFurtherChannel || Info.IsAtSentinelPort || ReferenceEquals(user, User.Nobody) ? null : user);
+
     private void Become(User user, string? passwordHash = null)
     {
+        _lacksRoom = !TryCountFor(user);
+        if (_lacksRoom)
+        {
+            (user, passwordHash) = (User.Nobody, null);
+            _ = TryCountFor(user);
+        }
+
         Login = user;
         _connection.Login = new ClientLogin(user, passwordHash) { Client = Info, UsersRevision = _connection.Login.UsersRevision };
         if (_services.Startup.IsOpen && _services.Engine.CanReadLocally(ReadLevel.Linearizable))
@@ -468,12 +523,25 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     private bool MayRun(byte[] command)
     {
         var args = CommandReader.Parse(command);
-        return _services.Table.TryFindRow(args, out var row) && Login.Rights.MayRun(row, args);
+        return _services.Table.TryFindRow(args, out var row) && Login.Rights.Check(row, args, ScopeOf(Info.Database), out _) == Denial.None;
+    }
+
+    /// <summary>Each prefix may have come by a command of its own, which another selector has allowed.</summary>
+    private bool MayTrack(TrackingOptions options)
+    {
+        byte[][] words = ["CLIENT"u8.ToArray(), "TRACKING"u8.ToArray(), "ON"u8.ToArray()];
+        return MayRun(CommandArgs.Encode(words))
+            && Array.TrueForAll(options.Prefixes, prefix => MayRun(CommandArgs.Encode([.. words, "BCAST"u8.ToArray(), "PREFIX"u8.ToArray(), prefix])));
     }
 
     private bool MayListen()
     {
-        if (Login.IsDeleted || (Info.IsMonitor && !MayRun(MonitorCommand)) || (IsTracking && !MayRun(TrackingCommand)))
+        if (Login.IsDeleted || (Info.IsMonitor && !MayRun(MonitorCommand)) || (Info.Tracking?.Options is { } tracking && !MayTrack(tracking)))
+        {
+            return false;
+        }
+
+        if (Info.Replica is { IsReplica: true } && !Array.Exists(ReplicaCommands, MayRun))
         {
             return false;
         }

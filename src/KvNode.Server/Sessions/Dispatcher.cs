@@ -118,7 +118,8 @@ internal static class Dispatcher
     {
         var held = pass.Session.Held;
         var args = held.Release();
-        var hasLostRight = haveUsersChanged && held.Admitted is { } read && !pass.Services.Executor.Rights.Admits(pass.Connection.Login, read, args, pass.Reply);
+        var hasLostRight = haveUsersChanged && held.Admitted is { } read
+            && !pass.Services.Executor.Rights.Admits(pass.Connection.Login, read, args, pass.Client.Database, pass.Reply);
         var turn = hasLostRight ? Turn.Next : wait.Resume(ref pass, args);
         if (held.Wait is null)
         {

@@ -164,11 +164,11 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             if (!client.IsLoggedIn)
             {
                 return users.IsPending ? spec.Name == "QUIT" || reply.Refuse(RespError.Loading)
-                    : spec.Flags.HasFlag(CommandFlags.NoAuth) || reply.Refuse(RespError.AuthRequired);
+                    : spec.Flags.HasFlag(CommandFlags.NoAuth) || reply.Refuse(client.LoginRefusal);
             }
         }
 
-        var denial = client.Login.Rights.Check(spec, args, out var at);
+        var denial = client.Check(spec, args, out var at);
         if (denial == Denial.None || TryHoldRefused(args))
         {
             return denial == Denial.None;

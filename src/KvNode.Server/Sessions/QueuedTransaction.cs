@@ -183,12 +183,12 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
 
     private void AddLocal(CommandSpec spec, CommandArgs args, int databases)
     {
-        if (spec.Name == "SELECT" && DatabaseNumber.TryParse(args[1], isClusterMode: false, databases, out var database))
+        if (spec.Reach.DatabasesAt is not null && DatabaseNumber.TryParse(args[1], isClusterMode: false, databases, out var database))
         {
             _database = database;
         }
 
-        _locals.Add(new LocalPart(Count, spec, args.Raw.ToArray()));
+        _locals.Add(new LocalPart(Count, spec, args.Raw.ToArray(), _database));
         _localBytes += args.Raw.Length + LocalBytes;
     }
 
@@ -204,5 +204,5 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
     }
 
     /// <param name="At">How many commands stand before it.</param>
-    internal readonly record struct LocalPart(int At, CommandSpec Spec, byte[] Raw);
+    internal readonly record struct LocalPart(int At, CommandSpec Spec, byte[] Raw, int Database);
 }

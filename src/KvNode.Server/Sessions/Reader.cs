@@ -142,7 +142,8 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     /// <summary>For an admitted command that has waited: the entries since then may have taken its right away.</summary>
     /// <returns>False after the reply says so.</returns>
     public bool IsStillPermitted(CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        connection.Login.UsersRevision == services.Executor.State.Users.Revision || services.Executor.Rights.Admits(connection.Login, spec, args, reply);
+        connection.Login.UsersRevision == services.Executor.State.Users.Revision
+        || services.Executor.Rights.Admits(connection.Login, spec, args, connection.Info.Database, reply);
 
     /// <summary>Waits until this node has the writes that a read of this level must see.</summary>
     /// <returns>False after the reply says why it cannot get them, or that they forbid the command.</returns>

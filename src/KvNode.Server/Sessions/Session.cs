@@ -165,6 +165,7 @@ internal sealed class Session : IDisposable
     /// <summary>Gives buffers back; after <see cref="RunAsync"/> has ended.</summary>
     public void Dispose()
     {
+        Client.Counted.End();
         Client.Queued.Dispose();
         Connection.Dispose();
     }

@@ -32,7 +32,7 @@ internal static class SubscribesAhead
                 break;
             }
 
-            if (spec is LocalCommand { IsAfterWrites: true } && client.Login.Rights.Check(spec, args, out _) == Denial.None)
+            if (spec is LocalCommand { IsAfterWrites: true } && client.Check(spec, args, out _) == Denial.None)
             {
                 AddTopics(spec, args, client, keys);
             }

@@ -21,11 +21,12 @@ internal sealed class Transaction(
 {
     private readonly QueuedTransaction _queued = client.Queued;
     private UserRights? _rightsAtMulti;
+    private AccessScope _scopeAtMulti;
 
     /// <summary>The logged commands of EXEC have run, and those about the node and the connection follow. Any thread reads it.</summary>
     public bool RunsLocals { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
-    private bool HasOtherRights => _rightsAtMulti?.HasReachOf(client.Login.Rights) != true || !connection.Login.IsValid;
+    private bool HasOtherRights => _rightsAtMulti?.HasReachOf(client.Login.Rights) != true || !connection.Login.IsValid || IsForbiddenBySettings();
 
     private CallSize Size => _queued.SizeWith(services.Store.HoldsLongValues);
 
@@ -43,6 +44,7 @@ internal sealed class Transaction(
             case TransactionStep.Begin when !_queued.IsOpen:
                 _queued.Begin(client.Info.Database);
                 _rightsAtMulti = client.Login.Rights;
+                _scopeAtMulti = services.Executor.State.Users.ScopeOf(database: 0);
                 reply.Ok();
                 break;
             case TransactionStep.Discard when _queued.IsOpen:
@@ -236,19 +238,36 @@ internal sealed class Transaction(
     {
         reply.Error(RightsRecheck.TransactionRefused);
         var (rights, login) = (services.Executor.Rights, connection.Login);
-        if (!client.IsLoggedIn || !login.IsValid || rights.TryLogDenial(login, _queued.Commands))
+        if (!client.IsLoggedIn || !login.IsValid || rights.TryLogDenial(login, _queued.Commands, client.Info.Database))
         {
             return;
         }
 
         foreach (var local in _queued.Locals)
         {
-            if (rights.TryLogDenial(login, local.Raw))
+            if (DenialOf(local, out var at) is not Denial.None and var denial)
             {
+                var subject = AccessLog.SubjectOf(denial, local.Spec, CommandReader.Parse(local.Raw), at);
+                services.Executor.State.Users.Refusals.Add(denial, isWithinTransaction: true, subject, client.Login.Name, client.Info);
                 return;
             }
         }
     }
+
+    /// <summary>A setting such as <c>acl-strict-keyspace</c> has changed since MULTI, and now forbids a queued command.</summary>
+    private bool IsForbiddenBySettings()
+    {
+        if (client.Login.IsUnrestricted || _scopeAtMulti == services.Executor.State.Users.ScopeOf(database: 0))
+        {
+            return false;
+        }
+
+        return !services.Executor.Rights.Permits(client.Login, _queued.Commands, client.Info.Database)
+            || _queued.Locals.Any(local => DenialOf(local, out _) != Denial.None);
+    }
+
+    private Denial DenialOf(QueuedTransaction.LocalPart local, out int at) =>
+        client.Login.Rights.Check(local.Spec, CommandReader.Parse(local.Raw), client.ScopeOf(local.Database), out at);
 
     private long Estimate()
     {
@@ -261,7 +280,7 @@ internal sealed class Transaction(
     {
         using var view = reader.OpenView();
         var rehearsal = new ReplyRehearsal(services.Executor, client.Protocol, Math.Min(services.Proposer.ReplyBytesMax, ProtocolLimits.ReplyBytesMax));
-        rehearsal.Run(_queued.Commands, view);
+        rehearsal.Run(_queued.Commands, view, client.Login.Rights.WorkBudgetMs);
         return rehearsal;
     }
 

@@ -33,12 +33,14 @@ internal static class SlotCommands
             Syntax = "slot cursor [COUNT count]",
             Complexity = "O(1) for every call. O(N) for a whole walk, where N is the number of keys in the slot.",
             Acl = AclCategories.Keyspace,
+            Reach = new() { Strict = static _ => StrictNeed.ReadAll },
             Tips = ["nondeterministic_output"],
         },
         new AsyncCommand("SLOTSCHECK", -1, KeySpec.None, CommandFlags.ReadOnly | CommandFlags.NoScript, Group,
             "Compares the index of Codis slots with the keys.", SlotCheck.RunAsync)
         {
             Syntax = "[ignored [ignored ...]]",
+            Reach = new() { Strict = static _ => StrictNeed.ReadAll },
             Complexity = "O(N) where N is the number of keys.",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
         },

@@ -50,6 +50,7 @@ internal static class SlotPieceCommands
             "Selects the database into which another server moves keys.", Select)
         {
             Syntax = "index",
+            Reach = new() { DatabasesAt = static _ => [1] },
             IsIndependent = true,
         },
         new AsyncCommand("SLOTSRESTORE-ASYNC-AUTH", 2, KeySpec.None, CommandFlags.NoScript | CommandFlags.Fast | CommandFlags.NoAuth, Group,
@@ -106,7 +107,7 @@ internal static class SlotPieceCommands
     private static async ValueTask LoginAsync(AsyncContext cx)
     {
         var hasPassword = !cx.Node.Users.Default.Rights.HasNoPassword;
-        if (hasPassword && await LoginCommands.IsAcceptedAsync(cx, "default"u8.ToArray(), cx.Args[1]))
+        if (hasPassword && await LoginCommands.LogInAsync(cx, "default"u8.ToArray(), cx.Args[1]) == LoginOutcome.Accepted)
         {
             Answer(cx.Reply, "0"u8, "OK"u8);
             return;

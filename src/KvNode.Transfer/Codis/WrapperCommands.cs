@@ -6,6 +6,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -81,7 +82,7 @@ internal static class WrapperCommands
         Answer(cx.Reply, IsDone);
         if (spec is ChunkedCommand stream && spec.HasKeys)
         {
-            stream.RunWithinStep(args, cx.Db, cx.Reply);
+            stream.RunWithinStep(args, cx.Db, cx.Reply, cx.State, CommandUser.OfRead(cx.State, cx.Db, cx.Reply));
         }
         else if (spec is not ReadCommand command || !spec.HasKeys)
         {

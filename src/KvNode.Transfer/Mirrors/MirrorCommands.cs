@@ -21,7 +21,7 @@ internal static class MirrorCommands
         {
             Syntax = "<ADD url prefix [REPLACE | BOTH [WINS <HERE | THERE>]] | LIST | REMOVE prefix | EXCHANGE message>",
             Complexity = "O(N) where N is the number of keys that the other cluster lacks.",
-            Reach = new() { NeedsAllKeys = static _ => true },
+            Reach = new() { NeedsAllKeys = static _ => true, HasAllDatabases = true },
             Check = Fits,
             Routing = new() { CatchesUp = static args => !Is(args, 2, "EXCHANGE"u8), Crossing = Crossing.DataPort },
 

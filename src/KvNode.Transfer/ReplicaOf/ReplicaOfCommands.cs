@@ -15,6 +15,7 @@ internal static class ReplicaOfCommands
         {
             Syntax = "host port",
             Since = since,
+            Reach = new() { HasAllDatabases = true },
             Routing = new() { CatchesUp = static _ => true },
 
             // A Sentinel's transaction also disconnects all clients, so none of it may run.

@@ -30,6 +30,7 @@ internal static class SourceCommands
             + "With XX the cluster must follow a Redis already.", Follow)
         {
             Syntax = "host port [AGAIN | XX]",
+            Reach = new() { HasAllDatabases = true },
             IsSecret = static (args, at) => IsUrl(args[at]),
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,

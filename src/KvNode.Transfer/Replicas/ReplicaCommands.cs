@@ -24,12 +24,14 @@ internal static class ReplicaCommands
         {
             Syntax = "replicationid offset",
             Since = "2.8.0",
+            Reach = new() { HasAllDatabases = true },
             Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
         },
         new LocalCommand("SYNC", 1, Sync, "server", "Makes the connection that of a replica which always needs all keys.",
             static (ref cx) => HandOver(cx.Client, cx.Node, new ReplicaRequest("?", -1, IsOld: true)))
         {
             Since = "1.0.0",
+            Reach = new() { HasAllDatabases = true },
             Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
         },
         new LocalCommand("REPLCONF", -1, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | CommandFlags.AllowBusy,

@@ -1,3 +1,4 @@
+using KvNode.Conformance.Front;
 using KvNode.Testing;
 
 namespace KvNode.Conformance.Http;
@@ -73,6 +74,38 @@ public sealed class RouteDatabaseTests(RouteDatabaseTests.Fixture fixture) : ICl
         Assert.Equal(400, answer.Status);
         Assert.Contains("DB index is out of range", answer.Body, StringComparison.Ordinal);
         Assert.Empty(Filled());
+    }
+
+    [Fact]
+    public void AUserReachesOnlyItsDatabasesAndHasOnlyItsConnections()
+    {
+        const string Login = "Authorization: Bearer third:pw\r\n";
+        Assert.Equal("+OK", _client.Text("ACL", "SETUSER", "third", "on", ">pw", "~*", "db=3", "+@all", "-@admin", "maxclients=1"));
+        foreach (var (method, target, body) in new[] { ("GET", "/SET/k/v", ""), ("POST", "/pipeline", $"[{Set}]"), ("POST", "/4", Set), ("POST", "/3", """["FLUSHALL"]""") })
+        {
+            Assert.Contains("No permissions to access database", _wire.Ask(method, target, Login, body).Body, StringComparison.Ordinal);
+        }
+
+        Assert.Equal(200, _wire.Ask("POST", "/3", Login, Set).Status);
+        Assert.Equal([3], Filled());
+        var asked = _wire.Ask("POST", "/permissions", Login, """[["KEYS","*"],["SELECT","1"],["FLUSHALL"]]""");
+        Assert.Contains("[true,true,false]", asked.Body, StringComparison.Ordinal);
+
+        using var second = fixture.Node.Connect();
+        var refused = second.Ask("POST", "/3", Login, Set);
+        Assert.Equal(503, refused.Status);
+        Assert.Contains("max number of clients reached for this user", refused.Body, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void AUserListsOnlyItsKeys()
+    {
+        const string Login = "Authorization: Bearer own:pw\r\n";
+        _client.Expect("ACL SETUSER own on >pw ~own:* +@all -@admin; SELECT 1; MSET own:1 1 pay:1 1; CONFIG SET acl-strict-keyspace yes", "+OK +OK +OK +OK");
+        Assert.Equal("""{"KEYS":["own:1"]}""", _wire.Get("/KEYS/*", Login).Body);
+        Assert.Equal("""[{"result":"OK"},{"result":["0",["own:1"]]}]""", _wire.Ask("POST", "/multi-exec", Login, """[["SET","own:1","2"],["SCAN","0"]]""").Body);
+        Assert.Contains("NOPERM", _wire.Ask("POST", "/", Login, """["FLUSHDB"]""").Body, StringComparison.Ordinal);
+        _client.Expect("DBSIZE; CONFIG SET acl-strict-keyspace auto", ":2 +OK");
     }
 
     [Fact]

@@ -87,7 +87,7 @@ internal sealed class FakeClient : IClientControl, ISubscriber, ITrackingOutput
 
     public bool IsLoggedIn => true;
 
-    public bool TryLogin(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password) => name.SequenceEqual("default"u8);
+    public LoginOutcome LogIn(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password) => name.SequenceEqual("default"u8) ? LoginOutcome.Accepted : LoginOutcome.WrongPassword;
 
     public void NoteFailedLogin(ReadOnlySpan<byte> command, ReadOnlySpan<byte> name)
     {

@@ -211,7 +211,7 @@ internal sealed class SizedKeyspace : IDisposable
                 read.Run(ref reading);
                 break;
             default:
-                ((ChunkedCommand)row!).RunWithinStep(args, view, _reply);
+                ((ChunkedCommand)row!).RunWithinStep(args, view, _reply, state: null, user: null);
                 break;
         }
 

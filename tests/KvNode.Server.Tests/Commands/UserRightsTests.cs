@@ -14,6 +14,7 @@ public sealed class UserRightsTests
             "on", "off", "reset", "nopass", "resetpass", ">a", "<a", ">b", "#", "~*", "~", "~a*", "%R~b", "%W~b", "%RW~[", "%~x", "resetkeys", "&*", "&c", "resetchannels",
             "+@all", "-@all", "+@read", "-@dangerous", "+@nosuch", "+get", "-GET", "+config|get", "-config", "+select|1", "+config|get|x", "+nosuch|", "clearselectors",
             "(~x +get)", "()", "(+@write &d", "(", ")", "+", "-", "sanitize-payload", "\0", "+|", "+@", "~\xff",
+            "db=2,1", "DB=0", "db=", "resetdbs", "alldbs", "(db=1 +get)", "work-budget=5", "work-budget=0", "maxclients=3", "(maxclients=1)",
         ];
         for (var round = 0; round < 300; round++)
         {

@@ -81,9 +81,9 @@ public sealed class FeedCommandTests : IDisposable
     }
 
     [Fact]
-    public void OnlyAUserWithAllKeysMakesOrEndsAFeed()
+    public void OnlyAReaderOfThePrefixMakesOrEndsAFeed()
     {
-        Expect(("FEED CREATE g p:", "+OK"), ("ACL SETUSER u on nopass ~f ~p:* +@all", "+OK"), ("AUTH u x", "+OK"), ("FEED LIST f AFTER p:a", "*2 $3 2-1 *0"));
+        Expect(("FEED CREATE g p:", "+OK"), ("ACL SETUSER u on nopass ~f ~p:a* +@all", "+OK"), ("AUTH u x", "+OK"), ("FEED LIST f AFTER p:a", "*2 $3 2-1 *0"));
         Assert.All(["FEED CREATE f p: VALUES", "FEED DROP f", "FEED LIST g"], line => Assert.StartsWith("-NOPERM", Ask(line), StringComparison.Ordinal));
     }
 

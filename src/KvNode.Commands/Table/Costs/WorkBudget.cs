@@ -13,11 +13,23 @@ internal readonly record struct WorkBudget(long Milliseconds, MemoryBound Memory
 
     private const long UnitsPerMillisecond = 1_000_000;
 
+    /// <summary>A user's rule has lowered the setting.</summary>
+    public bool IsOfUser { get; private init; }
+
     public long WorkMax => Milliseconds * UnitsPerMillisecond;
 
     public long BytesMax => Math.Min(Milliseconds * CommandLimits.BudgetBytesPerMillisecond, Memory.Bytes);
 
     public static WorkBudget In(KeyspaceView view, MemoryBound memory) => new(ClusterSettings.In(view).WorkBudgetMs, memory);
+
+    /// <summary>A loop that calls no command never meets the meter, so a user's rule lowers <c>script-steps</c> by the same factor as this budget.</summary>
+    /// <param name="userMs">The user's rule; 0: it has none.</param>
+    public static long StepsOf(ClusterSettings settings, long userMs) => userMs > 0 && userMs < settings.WorkBudgetMs
+        ? Math.Max(CommandLimits.ScriptSteps.Min, settings.ScriptSteps * userMs / settings.WorkBudgetMs)
+        : settings.ScriptSteps;
+
+    /// <inheritdoc cref="StepsOf" path="/param"/>
+    public WorkBudget LoweredTo(long userMs) => userMs > 0 && userMs < Milliseconds ? this with { Milliseconds = userMs, IsOfUser = true } : this;
 
     /// <summary>The error for a command that has met the end of the budget.</summary>
     /// <param name="step">The kind of step that the budget was for.</param>
@@ -25,12 +37,13 @@ internal readonly record struct WorkBudget(long Milliseconds, MemoryBound Memory
     {
         var code = step == BudgetStep.Transaction ? "EXECABORT Transaction discarded because of:" : "ERR";
         var what = cause.IsMemory ? $"more than the {BytesMax} bytes of memory" : "more work than";
-        var allows = cause.IsMemory ? $"that the setting {SettingName}" : $"the setting {SettingName}";
+        var (source, remedy) = IsOfUser ? ("the user's rule", "the rule with ACL SETUSER") : ("the setting", "the setting with CONFIG SET");
+        var allows = cause.IsMemory ? $"that {source} {SettingName}" : $"{source} {SettingName}";
         var effect = step == BudgetStep.Read ? "" : ", so nothing was changed";
         return Encoding.UTF8.GetBytes(cause.IsMemory && BytesMax == Memory.Bytes
             ? $"{code} '{command.DisplayName}' needs more than {MemoryBound.Describe(BytesMax)}{effect}; {MemoryBound.Remedy}"
             : $"{code} '{command.DisplayName}' needs {what} {allows} ({Milliseconds}) allows{effect}; "
-                + "split the work into smaller steps, or raise the setting with CONFIG SET");
+                + $"split the work into smaller steps, or raise {remedy}");
     }
 }
 

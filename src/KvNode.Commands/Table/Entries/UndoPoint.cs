@@ -16,10 +16,11 @@ internal readonly struct UndoPoint
     private readonly FeatureMark _features;
 
     /// <summary>Starts the view's meter.</summary>
-    public UndoPoint(WriteView view, ClusterState state, Channels channels, int level)
+    /// <param name="userMs">The sender's rule <c>work-budget=</c>; 0: it has none.</param>
+    public UndoPoint(WriteView view, ClusterState state, Channels channels, int level, long userMs = 0)
     {
         _view = view;
-        Budget = (state.Budget ??= WorkBudget.In(view, default)) with { Memory = state.EntryMemory };
+        Budget = (state.Budget ??= WorkBudget.In(view, default)).LoweredTo(userMs) with { Memory = state.EntryMemory };
         _writes = view.BeginBudget(Budget.WorkMax, Budget.BytesMax, sparesRemovals: level >= ClusterLevel.Third, sparesRewrites: level >= ClusterLevel.Fourth);
         _features = new FeatureMark(state, channels);
     }

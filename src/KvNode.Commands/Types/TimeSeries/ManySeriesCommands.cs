@@ -43,9 +43,16 @@ internal static class ManySeriesCommands
         };
 
     /// <returns>The keys of the series that pass, if the user may read them all; null after the error has been written.</returns>
+    /// <remarks>Under <c>acl-strict-keyspace</c> it leaves the others out. An error would betray their labels, and let one application break another's queries.</remarks>
     private static List<byte[]>? Find(in ReadContext cx, IEnumerable<byte[]> filters)
     {
         var keys = LabelFilter.Find(cx.Db, filters, cx.Reply);
+        if (keys is not null && cx.State.Users.IsStrict)
+        {
+            var (readable, meter) = (ReadableKeys.Of(cx), cx.Db.Meter);
+            return keys.FindAll(key => readable.Contains(key, meter));
+        }
+
         if (keys is null || ReadableKeys.Of(cx).ContainsAll(keys, cx.Db.Meter))
         {
             return keys;
@@ -68,8 +75,9 @@ internal static class ManySeriesCommands
             "TS.MRANGE" or "TS.MREVRANGE" when query.TryParseRange(args, 1, nobody) => query.Filters,
             _ => null,
         };
-        var keys = filters is null ? null : LabelFilter.Find(cx.Db, filters, nobody);
-        return keys is null || ReadableKeys.Of(cx.State, user, args).ContainsAll(keys, cx.Db.Meter) ? null : $"User {user.Name} has no permissions to read all series that match";
+        var keys = filters is null || cx.State.Users.IsStrict ? null : LabelFilter.Find(cx.Db, filters, nobody);
+        var isAllowed = keys is null || ReadableKeys.Of(cx.State, user, args, cx.Db.Database).ContainsAll(keys, cx.Db.Meter);
+        return isAllowed ? null : $"User {user.Name} has no permissions to read all series that match";
     }
 
     private static IEnumerator<Pause>? ListKeys(ref ReadContext cx)

@@ -20,6 +20,7 @@ internal static class BackupCommand
         "RAFTBACKUP", 1, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.NoMulti | CommandFlags.Stale, "raft",
         "Sends a backup of this node's state to the client, for kvnode backup.", HandOver)
     {
+        Reach = new() { HasAllDatabases = true },
         Complexity = "O(N) where N is the number of keys.",
         Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
         Level = ClusterLevel.Second,

@@ -29,6 +29,7 @@ internal static class SlotKeyCommands
             "Returns keys of a slot, up to a number.", GetAsync)
         {
             Syntax = "slot count",
+            Reach = new() { HasFirstDatabase = true, Strict = static _ => StrictNeed.ReadAll },
             Complexity = Complexity,
             Tips = ["nondeterministic_output"],
             Routing = new() { CatchesUp = static _ => true },

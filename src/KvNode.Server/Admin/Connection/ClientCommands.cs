@@ -39,7 +39,7 @@ internal static class ClientCommands
     public static LocalCommand Row(
         string name, int arity, string syntax, string since, string summary, LocalHandler run,
         CommandFlags flags = CommandFlags.None, string complexity = "O(1)", string[]? tips = null, AsyncHandler? atBalancerPort = null, bool endsWaits = false,
-        MemberRelay? relay = null) =>
+        MemberRelay? relay = null, KeyReach reach = default) =>
         new($"CLIENT|{name}", arity, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | flags, "connection", summary, run)
         {
             Syntax = syntax,
@@ -49,6 +49,7 @@ internal static class ClientCommands
             Tips = tips ?? [],
             RunAtBalancerPort = atBalancerPort,
             Relay = relay,
+            Reach = reach,
             Routing = new() { EndsWaits = endsWaits },
         };
 

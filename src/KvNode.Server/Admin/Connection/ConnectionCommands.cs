@@ -50,6 +50,7 @@ internal static class ConnectionCommands
         new LocalCommand("SELECT", 2, Anytime, "connection", "Selects the database that this connection speaks of.", Select)
         {
             Syntax = "index",
+            Reach = new() { DatabasesAt = static _ => [1] },
             RunInScript = SelectInScript,
             IsIndependent = true,
             Routing = new() { Crossing = Crossing.Connection },

@@ -110,6 +110,7 @@ internal static class PubSubCommands
         new(name, -2, Anytime | CommandFlags.Slow, "pubsub", summary, (ref LocalContext cx) => List(cx.Args, cx.Reply, cx.Node.Channels.NamesOf(kind), meter: null))
         {
             Syntax = "[pattern]",
+            Reach = new() { Strict = args => kind == TopicKind.Channel && MayShowKeys(args) ? StrictNeed.AllData : StrictNeed.None },
             Since = since,
             Complexity = "O(N) where N is the number of channels.",
             Routing = new() { IsRepeatable = true, Crossing = CrossingOf(kind) },
@@ -248,6 +249,13 @@ internal static class PubSubCommands
     }
 
     /// <param name="meter">Null outside of a script.</param>
+    /// <summary>A channel of keyspace events has a key in its name.</summary>
+    private static bool MayShowKeys(CommandArgs args)
+    {
+        var prefix = args.Count > 2 ? KeyPattern.PrefixOf(args[2]) : [];
+        return "__keyspace@"u8.StartsWith(prefix) || prefix.AsSpan().StartsWith("__keyspace@"u8);
+    }
+
     private static void List(CommandArgs args, RespWriter reply, byte[][] names, WorkMeter? meter)
     {
         if (args.Count > 3)

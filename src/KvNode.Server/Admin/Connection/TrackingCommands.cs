@@ -15,9 +15,35 @@ internal static class TrackingCommands
         Row("GETREDIR", 2, "", "6.0.0", "Returns the number of the connection that hears of changed keys; 0: this one, -1: none.",
             (ref LocalContext cx) => cx.Reply.Integer(cx.Client.Info.Redirect)),
         Row("TRACKING", -3, "<ON | OFF> [REDIRECT client-id] [<PREFIX prefix> [<PREFIX prefix> ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]", "6.0.0",
-            "Tells this connection when keys that it has cached change, at any node.", Tracking, complexity: "O(1), and O(N) with N prefixes."),
+            "Tells this connection when keys that it has cached change, at any node.", Tracking, complexity: "O(1), and O(N) with N prefixes.",
+            reach: new() { HeardPrefixes = FindBroadcastPrefixes }),
         Row("TRACKINGINFO", 2, "", "6.2.0", "Returns what this connection has asked for with CLIENT TRACKING.", TrackingInfo),
     ];
+
+    /// <returns>Null: the call turns no BCAST on.</returns>
+    private static byte[][]? FindBroadcastPrefixes(CommandArgs args)
+    {
+        var isBroadcast = false;
+        var prefixes = new List<byte[]>();
+        for (var i = 3; i < args.Count; i++)
+        {
+            if (i + 1 < args.Count && Ascii.EqualsIgnoreCase(args[i], "PREFIX"u8))
+            {
+                prefixes.Add(args[++i].ToArray());
+            }
+            else
+            {
+                isBroadcast |= ModeOf(args[i]) == TrackingModes.Broadcast;
+            }
+        }
+
+        if (!isBroadcast || !Ascii.EqualsIgnoreCase(args[2], "ON"u8))
+        {
+            return null;
+        }
+
+        return prefixes.Count > 0 ? [.. prefixes] : [[]];
+    }
 
     private static void Caching(ref LocalContext cx)
     {

@@ -23,6 +23,7 @@ internal static class DebugCommands
         {
             IsAfterWrites = true,
             HiddenFlags = CommandFlags.NoMulti,
+            Reach = new() { HasAllDatabases = true },
             Routing = new() { Crossing = Crossing.Connection },
         },
         new AsyncCommand("DEBUG", -2, KeySpec.None, Anytime, "server", "Helps to test clients. --enable-debug-command allows it.", DebugAsync)

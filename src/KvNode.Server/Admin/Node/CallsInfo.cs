@@ -34,6 +34,11 @@ internal static class CallsInfo
         to.Add("acl_access_denied_cmd", log.CountOf(Denial.Command));
         to.Add("acl_access_denied_key", log.CountOf(Denial.Key));
         to.Add("acl_access_denied_channel", log.CountOf(Denial.Channel));
+        if (log.CountOf(Denial.Database) is > 0 and var denials)
+        {
+            to.Add("acl_access_denied_db", denials);
+        }
+
         if (node.Setting("tls-auth-clients-user") == "CN")
         {
             to.Add("acl_access_denied_tls_cert", log.CountOf(Denial.Certificate));

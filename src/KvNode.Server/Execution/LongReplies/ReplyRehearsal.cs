@@ -21,11 +21,12 @@ internal sealed class ReplyRehearsal(Executor executor, int protocol, int memory
 
     /// <param name="commands">As the log has them, without the transaction's header.</param>
     /// <param name="view">With the database of the first command selected.</param>
-    public void Run(ReadOnlySpan<byte> commands, KeyspaceView view)
+    /// <param name="userMs">The user's rule <c>work-budget=</c>; 0: it has none.</param>
+    public void Run(ReadOnlySpan<byte> commands, KeyspaceView view, long userMs)
     {
         using var reply = new RespWriter(protocol) { Spill = this, BytesMax = memoryBytesMax };
         var ranges = new ArgRange[16];
-        var budget = WorkBudget.In(view, executor.State.OwnMemory);
+        var budget = WorkBudget.In(view, executor.State.OwnMemory).LoweredTo(userMs);
         var (ofView, ofReads) = (view.Meter, new WorkMeter());
         ofReads.Start(budget.WorkMax, budget.BytesMax);
         while (Refusal is null && CommandReader.TryParse(commands, ref ranges, out var args, out var consumed))

@@ -31,5 +31,5 @@ internal sealed class EntryUsers
     public void Advance() => _command++;
 
     /// <returns>Null: a node has given the present command.</returns>
-    public string? FindSender() => _header.HasLogins && Current.Login != LoginState.Unchecked ? Current.Name : null;
+    public string? FindSender() => _header.HasLogins && _command >= 0 && Current.Login != LoginState.Unchecked ? Current.Name : null;
 }

@@ -94,6 +94,11 @@ internal sealed class MissedMessages(SessionServices services)
         var list = new MissedList(End: last, []);
         var isComplete = Kept.TryVisit(first, last, (position, kind, body) =>
         {
+            if (!subscriptions.Subscriber.MayHear(body))
+            {
+                return;
+            }
+
             var channel = new ReplyReader(body).ReadText();
             if (subscriptions.Has(kind, channel))
             {

@@ -21,6 +21,9 @@ internal sealed class FrontTransaction(FrontParts front)
 
     public bool IsOpen => _queued is not null;
 
+    /// <summary>The one that the client's next command speaks of, also after a queued SELECT.</summary>
+    public int Database => (IsOpen ? _transaction.Database : null) ?? front.Session.Info.Database;
+
     public long HeldBytes { get; private set; }
 
     private bool HasWatch => _watching is not null || _isWatchLost || _transaction.HasWatch;

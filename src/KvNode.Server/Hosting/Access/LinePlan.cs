@@ -53,7 +53,7 @@ internal sealed class LinePlan
             {
                 var ofLines = votes.Aggregate(Array.Empty<ulong>(), static (all, line) => Grants.Join(line.Record.Grants, all));
                 var agreedLine = votes.First() with { Record = votes.First().Record with { Grants = ofLines } };
-                Add(agreedLine, Grants.Join(ofLines, record?.Grants ?? []), applies, isRecorded: level >= ClusterLevel.Seventh);
+                Add(agreedLine, Grants.Join(ofLines, record?.Grants ?? []), applies, level);
             }
         }
     }
@@ -66,6 +66,9 @@ internal sealed class LinePlan
 
     /// <summary>Lines that wait, because the users would exceed <see cref="CommandLimits.UsersBytesMax"/>.</summary>
     public List<AccessLine> TooLong { get; } = [];
+
+    /// <summary>Lines that wait, because the cluster's level is too low for their rules.</summary>
+    public List<AccessLine> TooNew { get; } = [];
 
     /// <returns>Null: there is nothing to write.</returns>
     public byte[]? Encode()
@@ -112,8 +115,14 @@ internal sealed class LinePlan
         return UserRights.From(rules);
     }
 
-    private void Add(AccessLine line, ulong[] grants, bool applies, bool isRecorded)
+    private void Add(AccessLine line, ulong[] grants, bool applies, int level)
     {
+        if (applies && line is { UserName: not null, Password: null, Text.Length: > 0 } && line.Rights.Level > level)
+        {
+            TooNew.Add(line);
+            return;
+        }
+
         var present = line.UserName is { } name ? _state.Users.Find(name) : null;
         grants = Grants.Join(grants, present is null ? [] : Grants.Of(present.Name, present.Rights));
         if (applies && !line.HoldsIn(_state) && !TryApply(line, present?.Rights, grants))
@@ -123,7 +132,7 @@ internal sealed class LinePlan
         }
 
         Decided.Add(line);
-        if (isRecorded)
+        if (level >= ClusterLevel.Seventh)
         {
             _records.Add(Encoding.Latin1.GetBytes(line.Key));
             _records.Add((line.Record with { Grants = Grants.Join(grants, line.OwnGrants) }).Encode());

@@ -265,6 +265,11 @@ internal sealed class LineWatch : IAsyncDisposable
             Log.LinesNotTaken(_log, AccessLine.NamesOf(plan.TooLong), RuleProblem.TooLong);
         }
 
+        if (plan.TooNew.Count > 0)
+        {
+            Log.LinesNotTaken(_log, AccessLine.NamesOf(plan.TooNew), RuleProblem.Level);
+        }
+
         Settle(plan.Decided);
         return true;
     }

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
 using KvNode.Server.Options;
@@ -74,6 +75,11 @@ internal sealed class UserRewrite(ConfigLines lines, ConfigText text, SecurityOp
     private List<string> RulesOf(string name, UserRights rights)
     {
         List<string> rules = [.. rights.Written.Split(' ')];
+        if (rights.Level >= ClusterLevel.Seventh)
+        {
+            warn($"CONFIG REWRITE writes the databases or limits of the user {Quote(name)}. Remove these rules before you start a Redis, which lacks them");
+        }
+
         var own = rules.FindAll(rule => !IsForRedis(rule));
         if (own is [])
         {

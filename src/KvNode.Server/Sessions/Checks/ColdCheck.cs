@@ -43,7 +43,7 @@ internal sealed class ColdCheck : RareCheck, IWait
         }
 
         var login = pass.Client.Login;
-        if (!MayNeedPages(ref pass, spec, args) || !(login.IsUnrestricted || login.Rights.Check(spec, args, out _) == Denial.None))
+        if (!MayNeedPages(ref pass, spec, args) || !(login.IsUnrestricted || pass.Client.Check(spec, args, out _) == Denial.None))
         {
             return Warmth.Warm;
         }

@@ -22,8 +22,7 @@ internal sealed class DamageCheck : RareCheck
         }
 
         // The gate refuses a client without the right, which must learn nothing of the key.
-        var login = pass.Client.Login;
-        if (!pass.Client.IsLoggedIn || login.Rights.Check(write, call.Args, out _) != Denial.None)
+        if (!pass.Client.IsLoggedIn || pass.Client.Check(write, call.Args, out _) != Denial.None)
         {
             return call.Proceed(ref pass);
         }

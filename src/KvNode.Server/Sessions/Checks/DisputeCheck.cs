@@ -25,10 +25,9 @@ internal sealed class DisputeCheck : RareCheck
 
         // The gate refuses a client without the right, which must learn nothing of the key.
         var client = pass.Client;
-        var isPermitted = client.IsLoggedIn && client.Login.Rights.Check(row, call.Args, out _) == Denial.None;
-        var database = client.Queued.IsOpen ? client.Queued.Database : client.Info.Database;
+        var isPermitted = client.IsLoggedIn && client.Check(row, call.Args, out _) == Denial.None;
         var leader = engine.Status.LeaderId;
-        if (!isPermitted || leader == 0 || !Needs(pass.Services.Node.Health!.Disputes, leader, database, row, call.Args))
+        if (!isPermitted || leader == 0 || !Needs(pass.Services.Node.Health!.Disputes, leader, client.Database, row, call.Args))
         {
             return call.Proceed(ref pass);
         }
