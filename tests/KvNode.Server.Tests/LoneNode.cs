@@ -278,6 +278,21 @@ internal sealed class LoneNode : IDisposable
         /// <summary>A command waits at the gate.</summary>
         public bool IsHeld => _session.Held.Wait is not null;
 
+        /// <summary>The node has sent bytes that the client has not taken.</summary>
+        public bool HasReplies
+        {
+            get
+            {
+                var hasBytes = _replies.Reader.TryRead(out var result);
+                if (hasBytes)
+                {
+                    _replies.Reader.AdvanceTo(result.Buffer.Start);
+                }
+
+                return hasBytes;
+            }
+        }
+
         /// <summary>The last command that the gate has admitted.</summary>
         public string LastCommand => _session.Info.LastCommand;
 

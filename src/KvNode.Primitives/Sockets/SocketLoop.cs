@@ -136,6 +136,9 @@ public sealed class SocketLoop
         StartPass();
     }
 
+    /// <summary>Completes a task within a later pass, so that the code which awaits it goes on with this loop. Any thread.</summary>
+    public void Complete(TaskCompletionSource done) => Post(new LoopWork(static done => ((TaskCompletionSource)done!).SetResult(), done));
+
     /// <summary>Runs work within a pass after a delay. Unlike a timer, it wakes no thread but the loop's. It cannot be cancelled. Any thread.</summary>
     public void PostAfter(TimeSpan delay, LoopWork work)
     {

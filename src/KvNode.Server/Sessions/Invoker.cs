@@ -183,7 +183,8 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         services.Executor.Read((ReadCommand)spec!, args, view, reply, waitedMs: waitedMs);
         if (command.RunsScript)
         {
-            services.QuickReaders.Note(sent, isLong: Stopwatch.GetElapsedTime(began).TotalMicroseconds > Limits.PromptScriptMicroseconds);
+            var isLong = Stopwatch.GetElapsedTime(began).TotalMicroseconds > Limits.PromptScriptMicroseconds;
+            services.QuickReaders.Note(sent, isLong, mayBePause: true);
         }
     }
 

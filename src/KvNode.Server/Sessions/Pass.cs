@@ -232,7 +232,8 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     }
 
     /// <summary>Tells the queue what is owed, and gives it what was answered here after that.</summary>
-    public void Settle()
+    /// <inheritdoc cref="ReplyQueue.Answer" path="/param[@name='mayWait']"/>
+    public void Settle(bool mayWait = false)
     {
         if (_owed > 0)
         {
@@ -240,7 +241,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
             _owed = 0;
         }
 
-        _replies.Answer(Reply.Written);
+        _replies.Answer(Reply.Written, mayWait);
         Reply.Reset();
     }
 

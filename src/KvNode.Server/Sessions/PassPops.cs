@@ -66,18 +66,10 @@ internal static class PassPops
     /// <returns>The number of commands to propose: this one and its copies, as far as there are elements and the replies are short.</returns>
     private static int CountReady(ref Pass pass, CommandSpec spec, CommandArgs args, out long work)
     {
-        var view = pass.Estimates();
-        long elements;
-        work = 0;
-        try
-        {
-            elements = CountElements(spec, args, view);
-            work = elements == 0 ? 0 : CommandCost.EstimateWork(spec, args, view);
-        }
-        catch (Exception e) when (e is LongWalkException || (e is IOException damage && view.Survives(damage)))
-        {
-            return 0;
-        }
+        var lookup = new Lookup(spec, args);
+        var outcome = ReadAttempt.Run(ref lookup, pass.Estimates(), pass.Reply, clock: null).Outcome;
+        var elements = outcome == ReadOutcome.Done ? lookup.Elements : 0;
+        work = lookup.Work;
 
         // A check would miss the copies.
         var count = (int)Math.Min(elements, pass.Checks == 0 ? 1 + CountCopies(args.Raw, pass.Following) : 1);
@@ -111,6 +103,21 @@ internal static class PassPops
         }
 
         return copies;
+    }
+
+    private ref struct Lookup(CommandSpec spec, CommandArgs args) : IRead
+    {
+        private readonly CommandArgs _args = args;
+
+        public long Elements { get; private set; }
+
+        public long Work { get; private set; }
+
+        public void Run(StoreReadView view, RespWriter reply)
+        {
+            Elements = CountElements(spec, _args, view);
+            Work = Elements == 0 ? 0 : CommandCost.EstimateWork(spec, _args, view);
+        }
     }
 
     /// <summary>The wait for the outcome of the <see cref="ReadyPops"/>.</summary>

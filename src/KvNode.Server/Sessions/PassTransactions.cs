@@ -103,11 +103,27 @@ internal static class PassTransactions
             return false;
         }
 
+        pass.Settle(mayWait: pass.Connection.Channel is null && HasOnlyConfirmations(pass.Reply, transaction));
         pass.Owe(isWrite: true);
         pass.Sink.LastReads = null;
         pass.Sink.WrittenBytes += transaction.Length + Limits.StoredKeyBytes;
         pass.AddWrite(transaction.Seal(), pass.Session.Transaction.CostOf(estimate));
         return true;
+    }
+
+    /// <summary>Libraries send a transaction at once, and have no use for +OK and +QUEUED before the reply to EXEC. One send for all of them saves a fifth
+    /// of the transaction's time. Any other reply leaves at once, because the commit may take long.</summary>
+    private static bool HasOnlyConfirmations(RespWriter reply, QueuedTransaction transaction)
+    {
+        var queued = "+QUEUED\r\n"u8;
+        var rest = reply.Written;
+        for (var i = 0; i < transaction.Count && rest.EndsWith(queued); i++)
+        {
+            rest = rest[..^queued.Length];
+        }
+
+        // MULTI, and a WATCH before it.
+        return (transaction.Watches.Count > 0 ? "+OK\r\n+OK\r\n"u8 : "+OK\r\n"u8).EndsWith(rest);
     }
 
     private static bool TryRead(ref Pass pass, QueuedTransaction transaction)

@@ -2,6 +2,7 @@ using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Sessions;
 
@@ -31,6 +32,9 @@ internal sealed class ReplyQueue(SessionOutput output)
     private long _messagesAfter;
     private bool _isStreaming;
     private TaskCompletionSource? _drained;
+
+    // The session's wait in WhenDrainedOnLoopAsync.
+    private (SocketLoop Loop, TaskCompletionSource Done)? _drainedOnLoop;
 
     // The next reply is not sent if it has these bytes.
     private byte[]? _unwanted;
@@ -86,7 +90,8 @@ internal sealed class ReplyQueue(SessionOutput output)
     }
 
     /// <summary>The session has made the next replies.</summary>
-    public void Answer(ReadOnlySpan<byte> replies)
+    /// <param name="mayWait">The session is about to <see cref="Expect"/> another reply, and these may leave with that one.</param>
+    public void Answer(ReadOnlySpan<byte> replies, bool mayWait = false)
     {
         if (replies.IsEmpty)
         {
@@ -97,7 +102,7 @@ internal sealed class ReplyQueue(SessionOutput output)
         {
             if (_expected == _made)
             {
-                output.Send(replies);
+                output.Send(replies, mayWait);
             }
             else
             {
@@ -112,6 +117,7 @@ internal sealed class ReplyQueue(SessionOutput output)
     public void Deliver(ReadOnlySpan<byte> replies, int count, bool isPart = false)
     {
         TaskCompletionSource? drained = null;
+        (SocketLoop Loop, TaskCompletionSource Done)? onLoop = null;
         lock (_lock)
         {
             output.Send(Wanted(replies), waits: true);
@@ -127,10 +133,12 @@ internal sealed class ReplyQueue(SessionOutput output)
             if (_made == _expected)
             {
                 (drained, _drained) = (_drained, null);
+                (onLoop, _drainedOnLoop) = (_drainedOnLoop, null);
             }
         }
 
         drained?.SetResult();
+        onLoop?.Loop.Complete(onLoop.Value.Done);
     }
 
     /// <summary>A piece of the reply that is expected next, and not the last one.</summary>
@@ -206,6 +214,22 @@ internal sealed class ReplyQueue(SessionOutput output)
 
             _drained ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             return _drained.Task;
+        }
+    }
+
+    /// <summary>The same for the session alone, which then goes on with a socket loop and wakes no thread of the pool.</summary>
+    public Task WhenDrainedOnLoopAsync(SocketLoop loop)
+    {
+        lock (_lock)
+        {
+            if (_expected == _made)
+            {
+                return Task.CompletedTask;
+            }
+
+            var done = new TaskCompletionSource();
+            _drainedOnLoop = (loop, done);
+            return done.Task;
         }
     }
 

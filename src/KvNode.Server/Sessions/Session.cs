@@ -158,7 +158,7 @@ internal sealed class Session : IDisposable
         Running = null;
         Pending = null;
         Reader.EndCommand();
-        await WhenDrainedAsync();
+        await WhenDrainedAsync(staysOnLoop: true);
         Connection.ReleaseReplyRoom();
     }
 
@@ -339,7 +339,7 @@ internal sealed class Session : IDisposable
 
     private async ValueTask WaitBehindRepliesAsync(IWait wait)
     {
-        await WhenDrainedAsync();
+        await WhenDrainedAsync(staysOnLoop: wait == DeferredRunner.Wait);
         await WaitAsync(wait);
         await WhenNotOverloadedAsync();
     }
@@ -354,9 +354,11 @@ internal sealed class Session : IDisposable
     }
 
     // A client that is slow to take its replies holds up its next commands itself.
-    private async ValueTask WhenDrainedAsync()
+    // A WAIT after a SET stays on the loop. A bulk load that has met back-pressure goes on with the pool, beside the loop's other clients.
+    private async ValueTask WhenDrainedAsync(bool staysOnLoop)
     {
-        await Connection.Replies.WhenDrainedAsync();
+        var replies = Connection.Replies;
+        await (staysOnLoop && Connection.Socket is { } socket ? replies.WhenDrainedOnLoopAsync(socket.Loop) : replies.WhenDrainedAsync());
         Reader.Shared.TakeCommitted();
         if (Connection.Output.Behind)
         {

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics;
 
 namespace KvNode.Storage;
 
@@ -112,6 +113,12 @@ internal readonly record struct ListPiece(byte Kind, long Number, long Count)
     public static int Sum(ReadOnlySpan<byte> lengths)
     {
         var sum = 0;
+        for (; lengths.Length >= Vector128<byte>.Count; lengths = lengths[Vector128<byte>.Count..])
+        {
+            var (lower, upper) = Vector128.Widen(Vector128.Create(lengths));
+            sum += Vector128.Sum(lower + upper);
+        }
+
         foreach (var length in lengths)
         {
             sum += length;

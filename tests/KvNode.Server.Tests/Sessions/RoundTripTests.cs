@@ -99,6 +99,20 @@ public sealed class RoundTripTests : IDisposable
         Assert.Equal(deferred, _client.Session.Deferred);
     }
 
+    [Theory]
+    [InlineData("MULTI|INCR k|INCR k|EXEC", "+OK +QUEUED +QUEUED *2 :1 :2", true)]
+    [InlineData("PING|MULTI|INCR k|EXEC", "+PONG +OK +QUEUED *1 :1", false)]
+    public async Task OnlyConfirmationsWaitForTheReplyToExec(string commands, string replies, bool waits)
+    {
+        _node.HoldBatches();
+        await _client.SendAsync(Pipeline(commands));
+        var isProposed = SpinWait.SpinUntil(() => _client.Session.Connection.Replies.Outstanding > 0, TimeSpan.FromMinutes(1));
+        var hasReplies = _client.HasReplies;
+        _node.ResumeBatches();
+        Assert.Equal((true, !waits), (isProposed, hasReplies));
+        Assert.Equal(replies, Words(await _client.Begin()));
+    }
+
     [Fact]
     public void AFailedWriteIsNoBarrier()
     {
