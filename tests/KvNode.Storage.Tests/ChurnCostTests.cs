@@ -233,6 +233,9 @@ public sealed class ChurnCostTests : IDisposable
     {
         const int Pops = 2000;
         const int Margin = 50;
+
+        // A pop passes 4.5 deleted items on average. With a walk to the stretch it would pass 6.5.
+        const double StepsPerPopMax = 6.5;
         Write(static view => Put(view, Margin, 2 * Pops));
         _store.Checkpoint();
         var model = new SortedSet<int>(Enumerable.Range(Margin, 2 * Pops));
@@ -253,7 +256,7 @@ public sealed class ChurnCostTests : IDisposable
                 Pop();
             }
 
-            Assert.InRange(view.Layers.Steps - stepsBefore, 0, Pops / 2 * DeadRun.StepsAfterEdgeMin);
+            Assert.InRange(view.Layers.Steps - stepsBefore, 0, Pops / 2 * StepsPerPopMax);
             for (var i = 0; i < Pops; i++)
             {
                 Pop();
