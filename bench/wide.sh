@@ -111,7 +111,8 @@ set_options() { # server
     done
     [[ $use = [-+] ]] || options+=(-l "$use")
     [ "$VIA" != http ] || [ "$1" = "$peer" ] || options+=(-h)
-    [ "$VIA" != script ] || options+=(-w "EVALSHA$([[ $class = read* ]] && echo _RO) $digest 0")
+    # PFCOUNT may store its estimate in Redis, so no script that only reads may call it.
+    [ "$VIA" != script ] || options+=(-w "EVALSHA$([[ $class = read* && $name != pfcount* ]] && echo _RO) $digest 0")
 }
 
 microseconds() { echo "${EPOCHREALTIME/[.,]/}"; }

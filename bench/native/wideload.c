@@ -174,13 +174,13 @@ static void send_all(struct connection *c) {
     c->out_bytes = 0;
 }
 
-// Over HTTP, the body is the command as a path, and ".raw" asks for a reply in RESP.
+// Over HTTP, the body is the command as a path, and ".raw" asks for a reply in RESP. Only the arguments are percent-encoded.
 static void put_step(struct client *c, int first, int end) {
     static char word[BUFFER_BYTES], command[4 * BUFFER_BYTES];
     char *out = is_http ? command : write_header(command, '*', end - first);
     for (int at = first; at < end; at++) {
         long bytes = fill_in(word, c->template->words[at].text, c->template->words[at].j, c) - word;
-        if (is_http) out = stpcpy(write_escaped(out, word, bytes), at + 1 < end ? "/" : ".raw");
+        if (is_http) out = stpcpy(at == first ? mempcpy(out, word, bytes) : write_escaped(out, word, bytes), at + 1 < end ? "/" : ".raw");
         else out = mempcpy(mempcpy(write_header(out, '$', bytes), word, bytes), "\r\n", 2);
         if (out - command > BUFFER_BYTES / 2) fail("a command is too long");
     }
