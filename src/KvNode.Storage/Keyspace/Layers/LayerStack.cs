@@ -262,8 +262,10 @@ internal sealed class LayerStack
         return Disk.TryGetStored(Tables.Items, name, hash, out value);
     }
 
+    private static BufferCursor? OpenKeys(WriteBuffer? buffer, ulong sequence, int table) => buffer?.HasKeysOf(table) == true ? buffer.OpenCursor(sequence, table) : null;
+
     private MergedCursor ScanKeys(int table, in KeyRange range, ulong sequence, in DeadRun dead) =>
-        new(this, Top.OpenCursor(sequence, table), Flushing?.OpenCursor(sequence, table), Disk.OpenCursor(table), range, dead)
+        new(this, OpenKeys(Top, sequence, table), OpenKeys(Flushing, sequence, table), Disk.OpenCursor(table), range, dead)
         {
             Ranges = _hasRanges ? new MergedCursor.RangeView(table, RangesBetween(0, sequence), Top.FirstSequence) : null,
         };
