@@ -77,7 +77,7 @@ internal sealed class ScriptRunner : IFeature
 
     /// <summary>A compiled library, if this node still has it.</summary>
     /// <param name="name">The SHA-1 of the source, in lower case.</param>
-    public FunctionLibrary? FindLibrary(string name, int level) => _libraries.Find(CacheName(name, level));
+    public FunctionLibrary? FindLibrary(string name, int level) => _libraries.Find(CacheName(stackalloc byte[name.Length + 1], name, level));
 
     /// <summary>Loads a new library. Whether it may take so long depends on the settings at this place of the log, so no earlier result
     /// counts.</summary>
@@ -97,7 +97,8 @@ internal sealed class ScriptRunner : IFeature
         error = outcome.Error;
         if (outcome.Library is { } library)
         {
-            _libraries.Add(CacheName(Script.NameOf(source), FunctionStore.LevelOf(library)), library, source.Length);
+            var name = Script.NameOf(source);
+            _libraries.Add(CacheName(stackalloc byte[name.Length + 1], name, FunctionStore.LevelOf(library)), library, source.Length);
         }
 
         return outcome.Library;
@@ -352,7 +353,11 @@ internal sealed class ScriptRunner : IFeature
         }
     }
 
-    private static byte[] CacheName(string sha1, int level) => Encoding.ASCII.GetBytes($"{sha1}-{level}");
+    private static ReadOnlySpan<byte> CacheName(Span<byte> target, string sha1, int level)
+    {
+        target[Encoding.ASCII.GetBytes(sha1, target)] = (byte)level;
+        return target;
+    }
 
     private ScriptHost TakeHost() => Interlocked.Exchange(ref _spare, null) ?? new ScriptHost(_state.Table, _state);
 

@@ -180,9 +180,10 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     /// <inheritdoc cref="ReadAhead.Fetch"/>
     public void FetchAhead(CommandSpec spec, scoped CommandArgs args, StoreReadView view)
     {
-        if (Commands >= _fetchedUntil && spec.Keys.First > 0)
+        if (Commands >= _fetchedUntil && (spec.Keys.First > 0 || spec.KeyRules.CountAt > 0))
         {
-            _fetchedUntil = Commands + 1 + ReadAhead.Fetch(args, Following, view, keyAt: spec.Keys.First);
+            var keyAt = spec.Keys.First > 0 ? spec.Keys.First : spec.KeyRules.CountAt + 1;
+            _fetchedUntil = Commands + 1 + ReadAhead.Fetch(args, Following, view, keyAt);
         }
     }
 

@@ -51,8 +51,10 @@ internal static class PassTrials
             return false;
         }
 
+        var view = pass.View();
+        pass.FetchAhead(command, args, view);
         var read = new Trial(pass.Session.Invoker, command, args);
-        if (ReadAttempt.Run(ref read, pass.View(), pass.Reply, pass.Session.Reader).Outcome != ReadOutcome.Done)
+        if (ReadAttempt.Run(ref read, view, pass.Reply, pass.Session.Reader).Outcome != ReadOutcome.Done)
         {
             Pass.LackedPages.Clear();
             return false;
