@@ -62,7 +62,7 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
     }
 
     private bool LooksUpKeys(CommandArgs args, KeyspaceView view) =>
-        args.Count > 1 && table.TryFindRow(args, out var spec) && spec.ArityFits(args.Count) && KeyWarmer.LooksUpKeys(spec, args, view.ReadsReplacedKeys);
+        args.Count > 1 && table.TryFindRow(args, out var spec) && spec.ArityFits(args.Count) && KeyWarmer.LooksUpKeys(spec, args, view);
 
     private void FindPages(ReadOnlySpan<byte> commands, KeyspaceView view)
     {

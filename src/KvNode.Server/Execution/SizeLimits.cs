@@ -9,11 +9,10 @@ namespace KvNode.Server.Execution;
 internal sealed record PresentLimits(ClusterSettings Settings, SizeParts Parts, SizeLimit Other, SizeLimit?[] OfGroups)
 {
     /// <summary><see cref="Other"/> comes first.</summary>
-    public SizeLimit[] All { get; } = [Other, .. OfGroups.OfType<SizeLimit>()];
+    public SizeLimit[] All { get; } = ListAll(Other, OfGroups);
 
     /// <summary>The same as a set.</summary>
-    public LimitSet Set { get; } = OfGroups.Index().Where(static limit => limit.Item is not null)
-        .Aggregate(LimitSet.Of(KeyGroups.Rest), static (set, limit) => set | LimitSet.Of(limit.Index));
+    public LimitSet Set { get; } = SetOf(OfGroups);
 
     public bool HasNamespaceLimits => All.Length > 1;
 
@@ -32,6 +31,31 @@ internal sealed record PresentLimits(ClusterSettings Settings, SizeParts Parts, 
         }
 
         return found;
+    }
+
+    private static SizeLimit[] ListAll(SizeLimit other, SizeLimit?[] ofGroups)
+    {
+        List<SizeLimit> all = [other];
+        foreach (var limit in ofGroups)
+        {
+            if (limit is not null)
+            {
+                all.Add(limit);
+            }
+        }
+
+        return [.. all];
+    }
+
+    private static LimitSet SetOf(SizeLimit?[] ofGroups)
+    {
+        var set = LimitSet.Of(KeyGroups.Rest);
+        for (var group = 0; group < ofGroups.Length; group++)
+        {
+            set |= ofGroups[group] is null ? default : LimitSet.Of(group);
+        }
+
+        return set;
     }
 }
 
@@ -93,7 +117,8 @@ internal sealed class SizeLimits
         // Expired keys leave all counts at once, so the namespaces within their limits need no check of their own.
         var all = Present.All;
         var first = Array.Find(all, static limit => limit.Rule.BytesMax > 0);
-        return Task.WhenAll(all.Where(limit => limit == first || limit.Rule.Size.Bytes > limit.Rule.BytesMax).Select(static limit => limit.CheckAsync()));
+        var due = Array.FindAll(all, limit => limit == first || limit.Rule.Size.Bytes > limit.Rule.BytesMax);
+        return Task.WhenAll(Array.ConvertAll(due, static limit => limit.CheckAsync()));
     }
 
     /// <inheritdoc cref="Commands.Table.Features.IFeatureHost.IsFullUnder"/>
@@ -101,8 +126,13 @@ internal sealed class SizeLimits
     {
         var present = Present;
         var namespaces = present.Settings.Namespaces;
-        return (namespaces.LimitOf(database: 0, prefix) is null && present.Other.IsFull)
-            || namespaces.All.Index().Any(space => present.OfGroups[space.Index] is { IsFull: true } && space.Item.Database == 0 && space.Item.Prefixes.Overlap(prefix));
+        var isFull = namespaces.LimitOf(database: 0, prefix) is null && present.Other.IsFull;
+        for (var group = 0; group < present.OfGroups.Length; group++)
+        {
+            isFull |= present.OfGroups[group] is { IsFull: true } && namespaces.All[group] is { Database: 0 } space && space.Prefixes.Overlap(prefix);
+        }
+
+        return isFull;
     }
 
     private void NoteChange()
@@ -147,10 +177,15 @@ internal sealed class SizeLimits
                 return old;
             }
 
-            SizeLimit?[] ofGroups = [.. settings.Namespaces.All.Select((space, group) =>
-                space.HasLimit ? Keep(old, new SizeRule(space.Name, space.MaxMemoryBytes, space.Policy, parts, group)) : null)];
+            var ofGroups = new SizeLimit?[settings.Namespaces.All.Count];
+            for (var group = 0; group < ofGroups.Length; group++)
+            {
+                var space = settings.Namespaces.All[group];
+                ofGroups[group] = space.HasLimit ? Keep(old, new SizeRule(space.Name, space.MaxMemoryBytes, space.Policy, parts, group)) : null;
+            }
+
             var present = new PresentLimits(settings, parts, Keep(old, SizeRule.OfOther(settings, parts)), ofGroups);
-            foreach (var removed in old.All.Except(present.All))
+            foreach (var removed in Array.FindAll(old.All, limit => Array.IndexOf(present.All, limit) < 0))
             {
                 removed.Rule = removed.Rule with { BytesMax = 0 };
             }

@@ -20,7 +20,12 @@ internal sealed record SizeRule(string Name, long BytesMax, EvictionPolicy Polic
     /// meanwhile. But nothing is evicted, because the other keys would have to make room for those of that namespace.</remarks>
     public static SizeRule OfOther(ClusterSettings settings, SizeParts parts)
     {
-        var reserved = parts.Groups.All.Count == 0 ? 0 : settings.Namespaces.All.Where((_, group) => parts.IsApart(group)).Sum(static space => space.MaxMemoryBytes);
+        var reserved = 0L;
+        for (var group = 0; group < settings.Namespaces.All.Count; group++)
+        {
+            reserved += parts.IsApart(group) ? settings.Namespaces.All[group].MaxMemoryBytes : 0;
+        }
+
         return new SizeRule(Namespace.Other, settings.MaxMemoryBytes > 0 ? settings.MaxMemoryBytes - reserved : 0, settings.Policy, parts, KeyGroups.Rest)
         {
             IsSuspended = settings.Policy.Evicts && reserved != settings.Namespaces.ReservedBytes,

@@ -5,7 +5,16 @@ namespace KvNode.Storage;
 /// <param name="IsLimited">The count must include each write at once, and a sweep of the other keys leaves these out.</param>
 public sealed record KeyGroup(int Database, IReadOnlyList<byte[]> Prefixes, bool IsLimited)
 {
-    public bool HasSameKeys(KeyGroup other) => Database == other.Database && Prefixes.SequenceEqual(other.Prefixes, KeyComparer.Instance);
+    public bool HasSameKeys(KeyGroup other)
+    {
+        var isSame = Database == other.Database && Prefixes.Count == other.Prefixes.Count;
+        for (var i = 0; isSame && i < Prefixes.Count; i++)
+        {
+            isSame = Prefixes[i].AsSpan().SequenceEqual(other.Prefixes[i]);
+        }
+
+        return isSame;
+    }
 }
 
 /// <summary>Groups of keys that do not overlap. A group is known by its position. Immutable; any thread.</summary>
@@ -23,7 +32,7 @@ public sealed class KeyGroups
     public KeyGroups(IReadOnlyList<KeyGroup> groups)
     {
         All = groups;
-        HasLimits = groups.Any(static group => group.IsLimited);
+        HasLimits = Array.Exists<KeyGroup>([.. groups], static group => group.IsLimited);
         _byDatabase = new PrefixMap(PrefixesOf(static database => database));
     }
 
@@ -39,8 +48,16 @@ public sealed class KeyGroups
     /// <returns>The position of the key's group if that is limited; otherwise <see cref="Rest"/>.</returns>
     public int FindLimited(int database, ReadOnlySpan<byte> key) => _byDatabase.FindLimitedGroup(database, key);
 
-    public bool IsSameAs(KeyGroups other) => ReferenceEquals(this, other)
-        || (All.Count == other.All.Count && All.Zip(other.All).All(static pair => pair.First.IsLimited == pair.Second.IsLimited && pair.First.HasSameKeys(pair.Second)));
+    public bool IsSameAs(KeyGroups other)
+    {
+        var isSame = All.Count == other.All.Count;
+        for (var i = 0; isSame && i < All.Count; i++)
+        {
+            isSame = All[i].IsLimited == other.All[i].IsLimited && All[i].HasSameKeys(other.All[i]);
+        }
+
+        return isSame;
+    }
 
     /// <summary>The prefixes in the tables that their databases have now. The result stays the same object while the tables do.</summary>
     internal PrefixMap In(DatabaseTables databases)
@@ -53,15 +70,26 @@ public sealed class KeyGroups
         var last = _last;
         if (last?.Databases != databases)
         {
-            var prefixes = PrefixesOf(database => databases[database]).Where(static prefix => prefix.Table != Tables.Empty);
+            var prefixes = PrefixesOf(database => databases[database]).FindAll(static prefix => prefix.Table != Tables.Empty);
             _last = last = new Resolved(databases, new PrefixMap(prefixes));
         }
 
         return last.Map;
     }
 
-    private IEnumerable<GroupPrefix> PrefixesOf(Func<int, int> tableOf) =>
-        All.SelectMany((group, at) => group.Prefixes.Select(prefix => new GroupPrefix(tableOf(group.Database), prefix, at, group.IsLimited)));
+    private List<GroupPrefix> PrefixesOf(Func<int, int> tableOf)
+    {
+        var prefixes = new List<GroupPrefix>();
+        for (var group = 0; group < All.Count; group++)
+        {
+            foreach (var prefix in All[group].Prefixes)
+            {
+                prefixes.Add(new GroupPrefix(tableOf(All[group].Database), prefix, group, All[group].IsLimited));
+            }
+        }
+
+        return prefixes;
+    }
 
     private sealed record Resolved(DatabaseTables Databases, PrefixMap Map);
 }

@@ -28,8 +28,8 @@ internal sealed class PrefixMap
 
     public int Count => _prefixes.Length;
 
-    /// <summary>In the order of tables and bytes.</summary>
-    public IReadOnlyList<GroupPrefix> All => _prefixes;
+    /// <summary>In the order of tables and bytes. The caller must not change it.</summary>
+    public GroupPrefix[] All => _prefixes;
 
     public ref readonly GroupPrefix this[int position] => ref _prefixes[position];
 

@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using Xunit;
 
@@ -61,6 +64,19 @@ public sealed class NamespaceEvictionTests : IDisposable
 
         Assert.True(SpinWait.SpinUntil(() => writes.IsCompleted, TimeSpan.FromMinutes(1)));
         Assert.Equal(":1\r\n", queue.Ask("EXISTS", "cache:299"));
+    }
+
+    [Theory]
+    [InlineData("cache:1", true)]
+    [InlineData("counted:1", false)]
+    [InlineData("free", false)]
+    public void OnlyASetUnderALimitReadsThePageOfItsOldValue(string key, bool reads)
+    {
+        using var client = _node.Connect();
+        Assert.Equal(Ok, client.Ask("CONFIG", "SET", "namespace-cache", "cache:* maxmemory=1mb", "namespace-counted", "counted:*"));
+        var args = CommandReader.Parse(Wire.Encode(Wire.Bytes("SET"), Wire.Bytes(key), Wire.Bytes("v")).Raw);
+        Assert.True(CommandTable.Default.TryFindRow(args, out var set));
+        Assert.Equal(reads, KeyWarmer.LooksUpKeys(set, args, _node.Store, database: 0));
     }
 
     private static byte[][] Sets(string prefix) => [.. Enumerable.Range(0, 300).Select(i => Wire.Encode(Wire.Bytes("SET"), Wire.Bytes(prefix + i), new byte[1000]).Raw)];

@@ -56,7 +56,7 @@ internal static class KeyWarmer
     /// <summary>The same for a command among others, of which nobody has checked anything. A SELECT changes the view's database.</summary>
     public static bool WarmNext(CommandTable table, CommandArgs args, KeyspaceView view, long workMax)
     {
-        if (!TryFindRow(table, args, out var spec) || !LooksUpKeys(spec, args, view.ReadsReplacedKeys))
+        if (!TryFindRow(table, args, out var spec) || !LooksUpKeys(spec, args, view))
         {
             return false;
         }
@@ -71,6 +71,12 @@ internal static class KeyWarmer
 
     /// <param name="readsReplacedKeys">See <see cref="KeyspaceView.ReadsReplacedKeys"/>.</param>
     public static bool LooksUpKeys(CommandSpec spec, CommandArgs args, bool readsReplacedKeys) => readsReplacedKeys || spec.Cost.IsBlind?.Invoke(args) != true;
+
+    public static bool LooksUpKeys(CommandSpec spec, CommandArgs args, KeyspaceView view) =>
+        LooksUpKeys(spec, args, view.ReadsReplacedKeys && (spec.Keys != KeySpec.At(1) || view.ReadsReplacedKey(args[1])));
+
+    public static bool LooksUpKeys(CommandSpec spec, CommandArgs args, Store store, int database) =>
+        LooksUpKeys(spec, args, store.ReadsReplacedKeys && (spec.Keys != KeySpec.At(1) || store.ReadsReplacedKey(database, args[1])));
 
     public static bool NamesRecords(CommandSpec spec) => spec.HasKeys ? !spec.KeyAccess.HasFlag(KeyAccess.NotKey) : spec.Cost.Records is not null;
 

@@ -58,6 +58,6 @@ internal sealed class ColdCheck : RareCheck, IWait
     {
         var store = pass.Services.Store;
         return (KeyWarmer.NamesRecords(spec) || spec is ReadCommand) && !CallSize.AreLong(args)
-            && (KeyWarmer.LooksUpKeys(spec, args, store.ReadsReplacedKeys) || (store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
+            && (KeyWarmer.LooksUpKeys(spec, args, store, pass.Client.Info.Database) || (store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
     }
 }

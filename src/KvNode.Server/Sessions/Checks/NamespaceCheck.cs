@@ -34,7 +34,7 @@ internal sealed class NamespaceCheck : RareCheck, IWait
         }
 
         var allowance = HasCredit(services, client, args.Raw) ? SpaceTally.AllowanceFor(args.Raw.Length) : 0;
-        var names = limits.All.Where(limit => full.Has(limit.Rule.Group)).Select(static limit => (limit.Rule.Name, IsClosed: !limit.AdmitsWorkers));
+        var names = Array.ConvertAll(Array.FindAll(limits.All, limit => full.Has(limit.Rule.Group)), static limit => (limit.Rule.Name, IsClosed: !limit.AdmitsWorkers));
         return FullNamespaces.LogForm(form is null ? args : CommandReader.Parse(form), allowance, names);
     }
 

@@ -71,9 +71,12 @@ internal sealed unsafe class LiveKeys(KeyLog changes, bool isOfExpiring)
 
     private void BeginAnew(PrefixMap groups)
     {
-        foreach (var key in _byGroup.Values.SelectMany(static keys => keys))
+        foreach (var keys in _byGroup.Values)
         {
-            ((BufferKey*)key)->Lists &= (byte)~_mark;
+            foreach (var key in keys)
+            {
+                ((BufferKey*)key)->Lists &= (byte)~_mark;
+            }
         }
 
         _byGroup.Clear();

@@ -41,8 +41,9 @@ internal static class SizeCheck
 
     private static void CheckPrefixes(DiskReader reader, PrefixSizes sizes, ValueLayouts layouts, Findings findings, CancellationToken cancellation)
     {
-        foreach (var (at, prefix) in sizes.Map.All.Index())
+        for (var at = 0; at < sizes.Map.Count; at++)
         {
+            var prefix = sizes.Map[at];
             var bytes = default(ByteCounts);
             using var keys = reader.OpenCursor(prefix.Table);
             for (var more = keys.SeekAtOrAfter(prefix.Bytes); more && sizes.FindCounted(prefix.Table, keys.Key) == at; more = keys.MoveNext())

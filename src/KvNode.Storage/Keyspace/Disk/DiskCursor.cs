@@ -324,7 +324,13 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     public bool SeekRandom(Random random, byte[] start, byte[]? end, out double odds)
     {
         _depth = 0;
-        byte[] last = [.. _prefix, .. end ?? Enumerable.Repeat(byte.MaxValue, LinkedBytes)];
+        if (end is null)
+        {
+            end = new byte[LinkedBytes];
+            end.AsSpan().Fill(byte.MaxValue);
+        }
+
+        byte[] last = [.. _prefix, .. end];
         return _keys.SeekRandom(random, [.. _prefix, .. start], last, out odds) ? LandForward(LandingBytes) : Lose();
     }
 

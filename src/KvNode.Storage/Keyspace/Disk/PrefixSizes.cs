@@ -22,7 +22,7 @@ internal sealed class PrefixSizes(PrefixMap map)
     public ByteCounts[] Counts { get; private init; } = new ByteCounts[map.Count];
 
     /// <summary>For each prefix, only the keys before this one are counted. Null: all are.</summary>
-    public byte[]?[] NextKeys { get; private init; } = [.. map.All.Select(static prefix => prefix.Bytes)];
+    public byte[]?[] NextKeys { get; private init; } = Array.ConvertAll<GroupPrefix, byte[]?>(map.All, static prefix => prefix.Bytes);
 
     public bool IsComplete => Array.TrueForAll(NextKeys, static next => next is null);
 

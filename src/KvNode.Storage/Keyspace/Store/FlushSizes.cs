@@ -29,7 +29,7 @@ internal sealed class FlushSizes
         }
 
         CountMore();
-        Sizes.Prefixes = Sizes.Prefixes.For(groups?.In(databases) ?? new PrefixMap(Sizes.Prefixes.Map.All.Where(prefix => IsUsed(prefix.Table))));
+        Sizes.Prefixes = Sizes.Prefixes.For(groups?.In(databases) ?? new PrefixMap(Array.FindAll(Sizes.Prefixes.Map.All, prefix => IsUsed(prefix.Table))));
         CountMorePrefixes();
     }
 

@@ -53,7 +53,7 @@ internal sealed class GroupSizes
         }
 
         (_needsSeal, _hasUncounted) = (needsSeal, hasUncounted);
-        _groupsOfActive = active.Sizes?.Map is { Count: > 0 } ofActive ? [.. ofActive.All.Select(prefix => map.PositionOf(prefix) is >= 0 and var at ? map[at].Group : -1)] : [];
+        _groupsOfActive = active.Sizes?.Map is { Count: > 0 } ofActive ? FindGroups(ofActive, map) : [];
         SetStates(groups, states);
     }
 
@@ -83,6 +83,9 @@ internal sealed class GroupSizes
         _parts.Rest.State = state;
         _published = _parts;
     }
+
+    private static int[] FindGroups(PrefixMap prefixes, PrefixMap wanted) =>
+        Array.ConvertAll(prefixes.All, prefix => wanted.PositionOf(prefix) is >= 0 and var at ? wanted[at].Group : -1);
 
     private void SetStates(KeyGroups groups, ReadOnlySpan<SizeState> states)
     {

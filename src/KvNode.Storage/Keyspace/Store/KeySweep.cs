@@ -69,7 +69,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry, SweepScope? sco
     public void Sample(StoreReadView view, int count, Random random, Sampler sampler)
     {
         var sources = FindTableSources(view, random);
-        ChooseIndex(view, keys: sources.Sum(static source => source.Records));
+        ChooseIndex(view, keys: RecordsOf(sources));
         if (_usesIndex)
         {
             sources = [new Source(Stage: 0, KeySpan.Whole, (long)view.Layers.Disk.StatisticsOf(Tables.Expiry).Entries)];
@@ -77,7 +77,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry, SweepScope? sco
 
         sources.Add(new Source(FlushingStage, KeySpan.Whole, ListOf(view, FlushingStage)?.Count ?? 0));
         sources.Add(new Source(TopStage, KeySpan.Whole, ListOf(view, TopStage)?.Count ?? 0));
-        var share = Math.Min(1, (double)count / Math.Max(1, sources.Sum(static source => source.Records)));
+        var share = Math.Min(1, (double)count / Math.Max(1, RecordsOf(sources)));
         foreach (var source in sources)
         {
             var draws = (int)Math.Ceiling(share * source.Records);
@@ -137,6 +137,17 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry, SweepScope? sco
         return sources;
     }
 
+    private static long RecordsOf(List<Source> sources)
+    {
+        var records = 0L;
+        foreach (var source in sources)
+        {
+            records += source.Records;
+        }
+
+        return records;
+    }
+
     private static long EstimateKeys(StoreReadView view, int table, KeySpan span, Random random)
     {
         using var trust = view.Layers.Disk.TrustGaps();
@@ -155,7 +166,12 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry, SweepScope? sco
     /// <param name="keys">On disk and within the scope. The index mixes the keys of all scopes, so a group always sweeps its own range.</param>
     private void ChooseIndex(StoreReadView view, long keys)
     {
-        var expiring = view.DatabaseTables.List().Sum(database => view.Layers.Disk.CountKeys(view.DatabaseTables[database]).Expiring);
+        var expiring = 0L;
+        foreach (var database in view.DatabaseTables.List())
+        {
+            expiring += view.Layers.Disk.CountKeys(view.DatabaseTables[database]).Expiring;
+        }
+
         var isIndexShort = onlyExpiring && expiring * ExpiringShare < keys && _scope.Group == KeyGroups.Rest;
         if (_usesIndex != ((isByExpiry && _scope.IsAll) || isIndexShort))
         {

@@ -61,7 +61,7 @@ public sealed class SizeParts
     internal SizeParts(KeyGroups groups, ulong apart)
     {
         (Groups, _apart) = (groups, apart);
-        OfGroups = [.. groups.All.Select(static _ => new SizePart())];
+        OfGroups = Array.ConvertAll<KeyGroup, SizePart>([.. groups.All], static _ => new SizePart());
     }
 
     public KeyGroups Groups { get; }

@@ -127,6 +127,9 @@ public sealed class Store : IDisposable
     /// <inheritdoc cref="KeyspaceView.ReadsReplacedKeys"/>
     public bool ReadsReplacedKeys => Size.CountsWrites || Size.Groups is { HasLimits: true } || IsWatcherReading;
 
+    /// <inheritdoc cref="KeyspaceView.ReadsReplacedKey"/>
+    public bool ReadsReplacedKey(int database, ReadOnlySpan<byte> key) => Size.CountsWrites || IsWatcherReading || Size.Groups?.FindLimited(database, key) >= 0;
+
     /// <inheritdoc cref="StoreNotes.IsWatcherReading"/>
     public bool IsWatcherReading { get => _notes.IsWatcherReading; set => _notes.IsWatcherReading = value; }
 

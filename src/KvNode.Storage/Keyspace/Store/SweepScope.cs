@@ -13,8 +13,8 @@ public sealed class SweepScope(KeyGroups groups, int group)
 {
     private static readonly KeySpan[] WholeDatabase = [KeySpan.Whole];
 
-    private readonly Dictionary<int, KeySpan[]> _spans = groups.All.Where(static one => one.IsLimited).Select(static one => one.Database).Distinct()
-        .ToDictionary(static database => database, database => FindSpans(groups, group, database));
+    // For each database that a limited group divides or fills.
+    private readonly Dictionary<int, KeySpan[]> _spans = FindSpans(groups, group);
 
     public static SweepScope All { get; } = new(KeyGroups.None, KeyGroups.Rest);
 
@@ -27,7 +27,7 @@ public sealed class SweepScope(KeyGroups groups, int group)
     internal PrefixMap PrefixesIn(DatabaseTables databases) => IsAll ? PrefixMap.Empty : groups.In(databases);
 
     /// <summary>In ascending order. A database that is wholly within the scope has <see cref="KeySpan.Whole"/>.</summary>
-    internal KeySpan[] SpansIn(int database) => _spans.GetValueOrDefault(database) ?? (group == KeyGroups.Rest ? WholeDatabase : []);
+    internal KeySpan[] SpansIn(int database) => _spans.GetValueOrDefault(database, group == KeyGroups.Rest ? WholeDatabase : []);
 
     /// <summary>Moves a cursor on to the next key within the scope, unless it is on one.</summary>
     /// <returns>False: there is none.</returns>
@@ -54,17 +54,39 @@ public sealed class SweepScope(KeyGroups groups, int group)
         return Contains(database, records.Key);
     }
 
-    private static KeySpan[] FindSpans(KeyGroups groups, int group, int database)
+    private static Dictionary<int, KeySpan[]> FindSpans(KeyGroups groups, int group)
     {
+        var spans = new Dictionary<int, KeySpan[]>();
         if (group != KeyGroups.Rest)
         {
-            var own = groups.All[group].Database == database ? groups.All[group].Prefixes : [];
-            return [.. own.Select(static prefix => prefix is [] ? KeySpan.Whole : new KeySpan(prefix, KeyRange.EndOf(prefix)))];
+            byte[][] own = [.. groups.All[group].Prefixes];
+            spans[groups.All[group].Database] = Array.ConvertAll(own, static prefix => prefix is [] ? KeySpan.Whole : new KeySpan(prefix, KeyRange.EndOf(prefix)));
+            return spans;
         }
 
+        foreach (var one in groups.All)
+        {
+            if (one.IsLimited && !spans.ContainsKey(one.Database))
+            {
+                spans[one.Database] = FindGaps(groups, one.Database);
+            }
+        }
+
+        return spans;
+    }
+
+    private static KeySpan[] FindGaps(KeyGroups groups, int database)
+    {
+        var limited = new List<byte[]>();
+        foreach (var one in groups.All)
+        {
+            limited.AddRange(one.IsLimited && one.Database == database ? one.Prefixes : []);
+        }
+
+        limited.Sort(KeyComparer.Instance);
         var gaps = new List<KeySpan>();
         byte[]? start = [];
-        foreach (var prefix in groups.All.Where(one => one.IsLimited && one.Database == database).SelectMany(static one => one.Prefixes).Order(KeyComparer.Instance))
+        foreach (var prefix in limited)
         {
             if (start is not null && !start.AsSpan().SequenceEqual(prefix))
             {

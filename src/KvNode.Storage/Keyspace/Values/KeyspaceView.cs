@@ -208,6 +208,9 @@ public abstract class KeyspaceView
     /// <summary>Any write may look up the key that it replaces: for the count of live bytes, or for the watcher.</summary>
     public bool ReadsReplacedKeys => Layers.Top.Sizes is not null || Notes.IsWatcherReading;
 
+    /// <summary>The same for one key of the selected database. A string outside all limits needs no lookup.</summary>
+    public bool ReadsReplacedKey(ReadOnlySpan<byte> key) => (Layers.Top.Sizes is { } sizes && sizes.Covers(sizes.Map.Find(Table, key))) || Notes.IsWatcherReading;
+
     /// <summary>The table of the selected database.</summary>
     internal int Table { get; private set; }
 
