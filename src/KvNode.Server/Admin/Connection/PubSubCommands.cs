@@ -248,7 +248,6 @@ internal static class PubSubCommands
         cx.Reply.Integer(cx.Channels.Publish(kind, cx.Args[1], cx.Args[2]));
     }
 
-    /// <param name="meter">Null outside of a script.</param>
     /// <summary>A channel of keyspace events has a key in its name.</summary>
     private static bool MayShowKeys(CommandArgs args)
     {
@@ -256,6 +255,7 @@ internal static class PubSubCommands
         return "__keyspace@"u8.StartsWith(prefix) || prefix.AsSpan().StartsWith("__keyspace@"u8);
     }
 
+    /// <param name="meter">Null outside of a script.</param>
     private static void List(CommandArgs args, RespWriter reply, byte[][] names, WorkMeter? meter)
     {
         if (args.Count > 3)

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
