@@ -86,9 +86,11 @@ internal static class SortedSetCommands
 
     private static void AddPairs(ref WriteContext cx, AddRules rules, int at)
     {
-        for (var i = at; i < cx.Args.Count; i += 2)
+        // The scores are checked from the last to the first, so that the first one need not be read again.
+        var score = 0.0;
+        for (var i = cx.Args.Count - 2; i >= at; i -= 2)
         {
-            if (!RespDouble.TryParse(cx.Args[i], out _))
+            if (!RespDouble.TryParse(cx.Args[i], out score))
             {
                 cx.Reply.Error(RespError.NotFloat);
                 return;
@@ -105,7 +107,11 @@ internal static class SortedSetCommands
         for (var i = at; i < cx.Args.Count; i += 2)
         {
             set.Fetch(cx.Args, first: at + 1, i + 1, step: 2);
-            _ = RespDouble.TryParse(cx.Args[i], out var score);
+            if (i > at)
+            {
+                _ = RespDouble.TryParse(cx.Args[i], out score);
+            }
+
             if (!adder.TryAdd(ref set, cx.Args[i + 1], score))
             {
                 cx.Reply.Error("ERR resulting score is not a number (NaN)"u8);

@@ -147,7 +147,7 @@ internal ref struct SortedSetValue : IMemberValue
     public readonly long RankOf(double score, scoped ReadOnlySpan<byte> member)
     {
         var length = ScoreBytes.Length + member.Length;
-        Span<byte> name = length <= ShortNameBytes ? stackalloc byte[ShortNameBytes] : new byte[length];
+        Span<byte> name = length <= ShortNameBytes ? stackalloc byte[length] : new byte[length];
         return Order.CountBefore(NameOf(name, score, member));
     }
 
@@ -205,14 +205,14 @@ internal ref struct SortedSetValue : IMemberValue
     private void PutByScore(double score, scoped ReadOnlySpan<byte> member)
     {
         var length = ScoreBytes.Length + member.Length;
-        Span<byte> name = length <= ShortNameBytes ? stackalloc byte[ShortNameBytes] : new byte[length];
+        Span<byte> name = length <= ShortNameBytes ? stackalloc byte[length] : new byte[length];
         _items.Put(ByScore, NameOf(name, score, member), default, isNew: true);
     }
 
     private void DeleteByScore(double score, scoped ReadOnlySpan<byte> member)
     {
         var length = ScoreBytes.Length + member.Length;
-        Span<byte> name = length <= ShortNameBytes ? stackalloc byte[ShortNameBytes] : new byte[length];
+        Span<byte> name = length <= ShortNameBytes ? stackalloc byte[length] : new byte[length];
         _items.DeleteKnown(ByScore, NameOf(name, score, member));
     }
 

@@ -333,12 +333,12 @@ internal struct InlineItems
             return index.Find(bytes, name, out place);
         }
 
-        for (int at = 0, passed = 0; at < bytes.Length; passed++)
+        // Names often differ only at their end.
+        var last = name.IsEmpty ? -1 : name[^1];
+        for (int at = 0, passed = 0; (uint)at < (uint)bytes.Length; passed++)
         {
             var entry = InlineEntry.Read(bytes, at);
-
-            // Names often differ only at their end.
-            if (entry.End - entry.NameAt == name.Length && (name.IsEmpty || bytes[entry.End - 1] == name[^1]) && entry.Name(bytes).SequenceEqual(name))
+            if ((bytes[entry.End - 1] == last || last < 0) && entry.Name(bytes).SequenceEqual(name))
             {
                 place = passed;
                 return entry;
