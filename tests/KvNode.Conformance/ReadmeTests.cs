@@ -35,7 +35,8 @@ public sealed class ReadmeTests : IDisposable
         string[] expected =
         [
             "docs/backup.md", "docs/bloom.md", "docs/commands.md", "docs/feed.md", "docs/json.md",
-            "docs/reference/backup.md", "docs/reference/operation.md", "docs/reference/shards.md", "docs/search.md", "docs/time-series.md",
+            "docs/reference/backup.md", "docs/reference/operation.md", "docs/reference/shards.md", "docs/search.md", "docs/sharing.md",
+            "docs/time-series.md",
         ];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
         Assert.NotEmpty(ReadTranscripts(Path.Combine(Repository.Root, "README.md")));
