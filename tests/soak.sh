@@ -43,6 +43,8 @@
 #   SlowDiskTests     three nodes: syncs of five seconds; takes its own time
 #   LargeValueTests   three nodes: 20 clients with 64 MiB each; takes its own time
 #   ThresholdTests    three unlike nodes beside a Redis: values around each size at which their form changes
+#   SharedClusterTests
+#                     three nodes with changing namespaces: each count equals a walk, and only caches lose keys; takes its own time
 #   CodisMoveTests    two clusters: 100,000 keys of one tag and as many others move; takes its own time
 #   MirrorTests       two mirrored clusters: equal keys after a broken link and the deaths of leaders
 #   FeedCopyTests     a copy from a change feed equals the keys, while leaders die and slots move

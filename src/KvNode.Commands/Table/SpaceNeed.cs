@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 

@@ -36,7 +36,8 @@ internal sealed class ExpiryAlarm : OwnReplies, IDisposable
 
     /// <summary>Keys have expired by the applied clock, and this node's subscribers have not heard of them. A node finds such keys only while it applies an entry,
     /// and not before the flush that follows the start of its watch. The leader may have finished by then, and an idle cluster would never make another entry.</summary>
-    private bool IsBehind => _channels.Events.WantsExpired && _store.NextExpiryMs <= _store.ClockMs && _channels.Events.Listeners.Hear(_channels.Events.Kinds) != KeyEventKinds.None;
+    private bool IsBehind =>
+        _channels.Events.WantsExpired && _store.NextExpiryMs <= _store.ClockMs && _channels.Events.Listeners.Hear(_channels.Events.Kinds) != KeyEventKinds.None;
 
     /// <summary>The clock has moved. More keys may be due already.</summary>
     protected override void Take(ReadOnlySpan<byte> replies, int operations) => WaitFor(replies.StartsWith(":"u8) && MovesAtOnce ? 0 : IdleMilliseconds);

@@ -21,7 +21,7 @@ internal sealed record PresentLimits(ClusterSettings Settings, SizeParts Parts, 
 
     public SizeLimit? Find(string name) => Array.Find(All, limit => limit.Rule.Name == name);
 
-    /// <summary>Those of some limits for which a condition holds.</summary>
+    /// <summary>Picks the limits for which a condition holds.</summary>
     public LimitSet Where(LimitSet limits, Func<SizeLimit, bool> holds)
     {
         var found = default(LimitSet);

@@ -262,8 +262,15 @@ internal sealed class Transaction(
             return false;
         }
 
-        return !services.Executor.Rights.Permits(client.Login, _queued.Commands, client.Info.Database)
-            || _queued.Locals.Any(local => DenialOf(local, out _) != Denial.None);
+        foreach (var local in _queued.Locals)
+        {
+            if (DenialOf(local, out _) != Denial.None)
+            {
+                return true;
+            }
+        }
+
+        return !services.Executor.Rights.Permits(client.Login, _queued.Commands, client.Info.Database);
     }
 
     private Denial DenialOf(QueuedTransaction.LocalPart local, out int at) =>

@@ -2,7 +2,6 @@ using KvNode.Raft;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using Xunit;
-using static KvNode.Server.Tests.SharedNode;
 
 namespace KvNode.Server.Tests;
 

@@ -61,7 +61,7 @@ internal sealed class LeaderJobs<TOrder, TJob>
     {
         lock (_lock)
         {
-            var wanted = !_isStopped && _host.IsLeader ? _wanted() : [];
+            var wanted = !_isStopped && _host.IsLeader ? _wanted() : [with(StringComparer.Ordinal)];
             return [.. _jobs.Keys.Union(wanted.Keys, StringComparer.Ordinal).Where(name => !_jobs.TryGetValue(name, out var job) || MustEnd(name, job, wanted))];
         }
     }
@@ -97,7 +97,7 @@ internal sealed class LeaderJobs<TOrder, TJob>
             }
 
             PollLater();
-            var wanted = _host.IsLeader ? _wanted() : [];
+            var wanted = _host.IsLeader ? _wanted() : [with(StringComparer.Ordinal)];
             foreach (var (name, job) in _jobs.ToArray())
             {
                 if (MustEnd(name, job, wanted))

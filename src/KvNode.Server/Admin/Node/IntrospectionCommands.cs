@@ -3,7 +3,6 @@ using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Help;
-using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;

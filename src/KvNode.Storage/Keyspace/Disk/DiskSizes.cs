@@ -64,7 +64,10 @@ internal sealed class DiskSizes
     }
 
     public static ByteCounts ReadCounts(ReadOnlySpan<byte> bytes) => new(
-        ItemTimes.ReadNumber(bytes), ItemTimes.ReadNumber(bytes[sizeof(long)..]), ItemTimes.ReadNumber(bytes[(2 * sizeof(long))..]), ItemTimes.ReadNumber(bytes[(3 * sizeof(long))..]));
+        ItemTimes.ReadNumber(bytes),
+        ItemTimes.ReadNumber(bytes[sizeof(long)..]),
+        ItemTimes.ReadNumber(bytes[(2 * sizeof(long))..]),
+        ItemTimes.ReadNumber(bytes[(3 * sizeof(long))..]));
 
     public static void WriteCounts(ArrayBufferWriter<byte> record, ByteCounts counts)
     {

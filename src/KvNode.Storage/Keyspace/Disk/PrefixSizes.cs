@@ -52,7 +52,7 @@ internal sealed class PrefixSizes(PrefixMap map)
     public int FindCounted(int table, ReadOnlySpan<byte> key) =>
         map.Find(table, key) is >= 0 and var at && (NextKeys[at] is not { } next || key.SequenceCompareTo(next) < 0) ? at : -1;
 
-    /// <summary>A copy for other prefixes. Those that are new have counted nothing.</summary>
+    /// <summary>A copy for other prefixes. New prefixes have counted nothing.</summary>
     public PrefixSizes For(PrefixMap other)
     {
         var sizes = new PrefixSizes(other);

@@ -1,7 +1,6 @@
-using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
-namespace KvNode.Commands.Users;
+namespace KvNode.Commands.Table;
 
 /// <summary>The keys that a command names, and whether it reads or writes them: what its row's key specifications say.</summary>
 internal static class CommandKeys
