@@ -172,10 +172,10 @@ need_build_tools() {
 
 need_dotnet() {
     command -v dotnet >/dev/null ||
-        die 69 "dotnet is missing: install the .NET SDK 10 (https://dotnet.microsoft.com/download), then try again"
+        die 69 "dotnet is missing: install the .NET SDK 11 (https://dotnet.microsoft.com/download), then try again"
     # Arch and conda-forge package this part of the SDK separately. Without it the build succeeds, and the program does not start.
-    [[ $(dotnet --list-runtimes) == *"Microsoft.AspNetCore.App 10."* ]] ||
-        die 69 "the runtime of ASP.NET Core 10 is missing: install the whole .NET SDK 10 (on Arch also aspnet-runtime, from conda-forge 'dotnet'), then try again"
+    [[ $(dotnet --list-runtimes) == *"Microsoft.AspNetCore.App 11."* ]] ||
+        die 69 "the runtime of ASP.NET Core 11 is missing: install the whole .NET SDK 11 (on Arch also aspnet-runtime, from conda-forge 'dotnet'), then try again"
 }
 
 nuget_cache() { dotnet nuget locals global-packages --list | sed -n 's/.*global-packages: //p'; }

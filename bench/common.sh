@@ -41,7 +41,7 @@ require() { # command package
 # Sets node_js, and installs the client libraries of the tests.
 need_node_js() {
     node_js=$(bash -c '. tests/tools.sh && { need_node && need_npm_packages; } >&2 && command -v node') ||
-        { say "bench: the client needs Node.js 20.19 or later, and its libraries"; exit 69; }
+        { say "bench: the client needs Node.js 26 or later, and its libraries"; exit 69; }
 }
 
 cleanup() {

@@ -9,7 +9,7 @@ target=$root/artifacts/clients
 
 rm -f "$target/installed"
 need_command redis-cli redis-tools
-need_node || die 69 "the client libraries need Node.js 20.19 or later: install it with its npm, or install micromamba"
+need_node || die 69 "the client libraries need Node.js 26 or later: install it with its npm, or install micromamba"
 need_command chromium chromium
 /usr/bin/python3 -c 'import redis, celery, rq' 2>/dev/null ||
     install_packages "redis-py, Celery or RQ" python3-redis python3-celery python3-rq

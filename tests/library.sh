@@ -32,7 +32,7 @@ make_project() { # name sdk sources packages...
 <Project Sdk="$2">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
-    <TargetFramework>net10.0</TargetFramework>
+    <TargetFramework>net11.0</TargetFramework>
     <ImplicitUsings>enable</ImplicitUsings>
     <Nullable>enable</Nullable>
     <NuGetAudit>false</NuGetAudit>
@@ -52,7 +52,7 @@ compile() { (cd "$work/$1" && dotnet_tool "${@:2}" --configuration Release -p:Ru
 
 try_contents() {
     cmp "$package" "$installed"/*.nupkg || die 1 "the project got another package: remove kvnode.embedded from $(nuget_cache)"
-    expect "the package's files" "KvNode.Embedded.dll KvNode.Embedded.xml" "$(cd "$installed/lib/net10.0" && echo *)"
+    expect "the package's files" "KvNode.Embedded.dll KvNode.Embedded.xml" "$(cd "$installed/lib/net11.0" && echo *)"
     expect "the package's dependencies" "" "$(grep '<dependency ' "$installed"/*.nuspec)"
     expect_lmdb "the library for x86-64" "$installed/runtimes/linux-x64/native/libkvnode-lmdb.so"
     expect_lmdb "the library for arm64" "$installed/runtimes/linux-arm64/native/libkvnode-lmdb.so"

@@ -47,7 +47,7 @@ run_smoke() {
     local project
     for project in KvNode.Conformance KvNode.Crash.Tests KvNode.Cluster.Tests; do
         step build "$project.build" compile "$project" || return
-        KVNODE_BIN=$mixed/kvnode run_tests smoke "$project.Smoke" "$project" -trait Stage=Smoke -class- '*.CommandBoundsTests' -parallel none
+        KVNODE_BIN=$mixed/kvnode run_tests smoke "$project.Smoke" "$project" -trait Stage=Smoke -class- '*.CommandBoundsTests' -parallelMode none
     done
 }
 

@@ -70,7 +70,7 @@ try_library() { # the folder of the package
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
-    <TargetFramework>net10.0</TargetFramework>
+    <TargetFramework>net11.0</TargetFramework>
     <ImplicitUsings>enable</ImplicitUsings>
     <Nullable>enable</Nullable>
     <NuGetAudit>false</NuGetAudit>
@@ -82,7 +82,7 @@ try_library() { # the folder of the package
   <ItemGroup>
     <PackageReference Include="KvNode.Embedded" Version="$(basename "$package" .nupkg | cut -d . -f 3-)" />
     <PackageReference Include="StackExchange.Redis" Version="$(version_of StackExchange.Redis)" />
-    <PackageReference Include="xunit.v3" Version="$(version_of xunit.v3)" />
+    <PackageReference Include="xunit.v3.mtp-off" Version="$(version_of xunit.v3.mtp-off)" />
     <!-- Without it, xunit hangs under Wine. -->
     <RuntimeHostConfigurationOption Include="Switch.System.Reflection.ForceEmitInvoke" Value="true" />
   </ItemGroup>

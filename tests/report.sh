@@ -84,7 +84,7 @@ run_tests() {
     # A background job ignores SIGINT, and the nodes must not inherit that.
     logged "$name" timeout --foreground --kill-after=20 "$project_seconds_max" env --default-signal=INT \
         "${test_launcher[@]}" dotnet exec "artifacts/bin/$3/release/$3.dll" \
-        -noLogo -noColor -reporter verbose -xml "$report" "${@:4}" </dev/null || code=$?
+        -noLogo -noColor -reporter verbose -result-xml "$report" "${@:4}" </dev/null || code=$?
     local ok=0 bad=0 left=0 broken=0
     if [ -f "$report" ]; then
         ok=$(count "$report" passed)

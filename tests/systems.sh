@@ -2,7 +2,7 @@
 # Checks that ./run.sh and ./test.sh work beyond the machine that wrote them: tests/systems.sh PART
 #   later-sdk    the lock files fit an SDK of a later patch, which has other versions of its own packages
 #   no-apt       without apt-get, the scripts name the packages of dnf, apk and pacman
-#   oldest-sdk   the SDK of global.json, from conda-forge, builds the solution and runs the program
+#   oldest-sdk   the SDK of global.json, from conda-forge unless it is the one in use, builds the solution and runs the program
 #   later-lmdb   the tests of Storage pass with conda-forge's LMDB. It needs the build of ./test.sh
 set -euo pipefail
 
@@ -24,9 +24,9 @@ try_later_sdk() {
     cat >"$work/later.targets" <<'END'
 <Project>
   <ItemGroup>
-    <KnownILLinkPack Update="@(KnownILLinkPack)" ILLinkPackVersion="10.0.999" />
-    <KnownILCompilerPack Update="@(KnownILCompilerPack)" ILCompilerPackVersion="10.0.999" />
-    <KnownAspNetCorePack Update="@(KnownAspNetCorePack)" AspNetCorePackVersion="10.0.999" />
+    <KnownILLinkPack Update="@(KnownILLinkPack)" ILLinkPackVersion="11.0.999" />
+    <KnownILCompilerPack Update="@(KnownILCompilerPack)" ILCompilerPackVersion="11.0.999" />
+    <KnownAspNetCorePack Update="@(KnownAspNetCorePack)" AspNetCorePackVersion="11.0.999" />
   </ItemGroup>
 </Project>
 END
@@ -59,6 +59,7 @@ exit 69" "$(without_apt find flock openssl awk env true grep gcc)"
 try_oldest_sdk() {
     local version
     version=$(sed -n 's/.*"version": "\(.*\)".*/\1/p' global.json)
+    [ "$(dotnet --version)" != "$version" ] || { echo "the SDK in use is the oldest one, $version" && return; }
     need_oracle OLDEST_DOTNET dotnet "$version" ../lib/dotnet/dotnet || lack "the .NET SDK $version"
     DOTNET_ROOT=$(dirname "$(readlink -f "$OLDEST_DOTNET")")
     export DOTNET_ROOT PATH=$DOTNET_ROOT:$PATH

@@ -43,11 +43,11 @@ need_container_tools() {
     need_oracle KUBE_APISERVER kubernetes-server 1.34 kube-apiserver || true
 }
 
-# The npm packages need Node.js 20.19, and Debian 12 has 18. Only node and npm of conda-forge's come onto the PATH.
+# The npm packages need Node.js 26, and Debian 12 has 18. Only node and npm of conda-forge's come onto the PATH.
 need_node() {
     local links=$tools/nodejs
-    command -v npm >/dev/null && printf 'v20.19\n%s\n' "$(node --version)" | sort --version-sort --check=quiet && return 0
-    need_oracle NODEJS nodejs 20 node || return
+    command -v npm >/dev/null && printf 'v26\n%s\n' "$(node --version)" | sort --version-sort --check=quiet && return 0
+    need_oracle NODEJS nodejs 26 node || return
     mkdir -p "$links"
     ln -sf "$(dirname "$NODEJS")"/{node,npm} "$links"
     export PATH=$links:$PATH

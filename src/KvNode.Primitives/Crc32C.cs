@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
@@ -21,39 +22,25 @@ public static class Crc32C
     public static Crc32 Begin() => new(Crc32ParameterSet.Crc32C);
 
     public static uint Of(ReadOnlySpan<byte> bytes) =>
-        bytes.Length < LongBytes ? OfShort(default, bytes) : Crc32.HashToUInt32(Crc32ParameterSet.Crc32C, bytes);
+        bytes.Length < LongBytes ? OfPieces(default, bytes) : Crc32.HashToUInt32(Crc32ParameterSet.Crc32C, bytes);
 
     /// <summary>Of two pieces as if they were one.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static uint Of(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
-        first.Length + second.Length < LongBytes ? OfShort(first, second) : OfLong(first, second);
+        first.Length + second.Length < LongBytes ? OfPieces(first, second) : OfLong(first, second);
 
     /// <summary>Of each quarter of the words. The CPU works on all four at once.</summary>
     public static void OfQuarters(ReadOnlySpan<ulong> words, Span<uint> crcs)
-    {
-        if (X64CrcStep.IsSupported)
-        {
-            OfQuarters<X64CrcStep>(words, crcs);
-        }
-        else
-        {
-            OfQuarters<AnyCrcStep>(words, crcs);
-        }
-    }
-
-    [MethodImpl(MethodImplOptions.NoInlining)]
-    private static void OfQuarters<TStep>(ReadOnlySpan<ulong> words, Span<uint> crcs)
-        where TStep : struct, ICrcStep
     {
         nint quarter = words.Length / 4;
         ref var next = ref MemoryMarshal.GetReference(words);
         uint first = uint.MaxValue, second = uint.MaxValue, third = uint.MaxValue, fourth = uint.MaxValue;
         for (var left = quarter; left > 0; left--)
         {
-            first = TStep.Add(first, next);
-            second = TStep.Add(second, Unsafe.Add(ref next, quarter));
-            third = TStep.Add(third, Unsafe.Add(ref next, 2 * quarter));
-            fourth = TStep.Add(fourth, Unsafe.Add(ref next, 3 * quarter));
+            first = BitOperations.Crc32C(first, next);
+            second = BitOperations.Crc32C(second, Unsafe.Add(ref next, quarter));
+            third = BitOperations.Crc32C(third, Unsafe.Add(ref next, 2 * quarter));
+            fourth = BitOperations.Crc32C(fourth, Unsafe.Add(ref next, 3 * quarter));
             next = ref Unsafe.Add(ref next, 1);
         }
 
@@ -64,76 +51,68 @@ public static class Crc32C
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static uint OfShort(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
-        X64CrcStep.IsSupported ? OfPieces<X64CrcStep>(first, second) : OfPieces<AnyCrcStep>(first, second);
-
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static uint OfPieces<TStep>(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
-        where TStep : struct, ICrcStep => second.Length < BlocksBytesMin ? OfShort<TStep>(first, second) : OfBlocks<TStep>(first, second);
+    private static uint OfPieces(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
+        second.Length < BlocksBytesMin ? OfShort(first, second) : OfBlocks(first, second);
 
     /// <summary>Each instruction waits three cycles for the one before it. A CRC is linear, so each block begins from zero and waits for no other.
     /// The CRC of the earlier bytes joins it afterwards, as if a block of zeros had followed these bytes.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static uint OfBlocks<TStep>(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
-        where TStep : struct, ICrcStep
+    private static uint OfBlocks(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
     {
         var table = new ReadOnlySpan<uint>(ZeroBlock.Table, 0, ZeroBlock.Entries);
-        var crc = Append<TStep>(uint.MaxValue, first);
+        var crc = Append(uint.MaxValue, first);
         for (; second.Length >= BlockBytes; second = second[BlockBytes..])
         {
             ref var start = ref MemoryMarshal.GetReference(second);
-            var block = AddFour<TStep>(AddFour<TStep>(0, ref start), ref Unsafe.Add(ref start, BlockBytes / 2));
+            var block = AddFour(AddFour(0, ref start), ref Unsafe.Add(ref start, BlockBytes / 2));
             crc = block ^ table[(byte)crc] ^ table[256 + (byte)(crc >> 8)] ^ (table[512 + (byte)(crc >> 16)] ^ table[768 + (int)(crc >> 24)]);
         }
 
-        return ~Append<TStep>(crc, second);
+        return ~Append(crc, second);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static uint AddFour<TStep>(uint crc, ref byte words)
-        where TStep : struct, ICrcStep
+    private static uint AddFour(uint crc, ref byte words)
     {
-        crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref words));
-        crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, sizeof(ulong))));
-        crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, 2 * sizeof(ulong))));
-        return TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, 3 * sizeof(ulong))));
+        crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref words));
+        crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, sizeof(ulong))));
+        crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, 2 * sizeof(ulong))));
+        return BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref words, 3 * sizeof(ulong))));
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static uint OfShort<TStep>(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
-        where TStep : struct, ICrcStep => ~Append<TStep>(Append<TStep>(uint.MaxValue, first), second);
+    private static uint OfShort(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) => ~Append(Append(uint.MaxValue, first), second);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static uint Append<TStep>(uint crc, ReadOnlySpan<byte> bytes)
-        where TStep : struct, ICrcStep
+    private static uint Append(uint crc, ReadOnlySpan<byte> bytes)
     {
         ref var next = ref MemoryMarshal.GetReference(bytes);
         var left = bytes.Length;
         for (; left >= 4 * sizeof(ulong); left -= 4 * sizeof(ulong))
         {
-            crc = AddFour<TStep>(crc, ref next);
+            crc = AddFour(crc, ref next);
             next = ref Unsafe.Add(ref next, 4 * sizeof(ulong));
         }
 
         for (; left >= sizeof(ulong); left -= sizeof(ulong))
         {
-            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref next));
+            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref next));
             next = ref Unsafe.Add(ref next, sizeof(ulong));
         }
 
         if ((left & sizeof(uint)) != 0)
         {
-            crc = TStep.Add(crc, Unsafe.ReadUnaligned<uint>(ref next));
+            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<uint>(ref next));
             next = ref Unsafe.Add(ref next, sizeof(uint));
         }
 
         if ((left & sizeof(ushort)) != 0)
         {
-            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ushort>(ref next));
+            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ushort>(ref next));
             next = ref Unsafe.Add(ref next, sizeof(ushort));
         }
 
-        return (left & 1) == 0 ? crc : TStep.Add(crc, next);
+        return (left & 1) == 0 ? crc : BitOperations.Crc32C(crc, next);
     }
 
     private static uint OfLong(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
@@ -158,7 +137,7 @@ public static class Crc32C
             var zeros = new byte[BlockBytes];
             for (var at = 0; at < table.Length; at++)
             {
-                table[at] = Append<AnyCrcStep>((uint)(at % 256) << (at / 256 * 8), zeros);
+                table[at] = Append((uint)(at % 256) << (at / 256 * 8), zeros);
             }
 
             return table;

@@ -48,7 +48,6 @@ public static class ShortDouble
     /// <returns>The length of the text.</returns>
     public static int Write(double value, Span<byte> target)
     {
-        // Math.Truncate is a call into the C library in the native program, which cannot assume SSE 4.1.
         var whole = double.ConvertToIntegerNative<long>(value);
         if (Math.Abs(value) <= WholeMax && value == whole)
         {

@@ -114,7 +114,7 @@ public sealed class Libraries : IAsyncLifetime
     {
         if (!AreInstalled)
         {
-            TestSkip.ForMissingTool("client libraries missing: tests/clients.sh installs them if Node.js 20.19 or micromamba is there");
+            TestSkip.ForMissingTool("client libraries missing: tests/clients.sh installs them if Node.js 26 or micromamba is there");
         }
     }
 

@@ -1,5 +1,6 @@
 global using Xunit;
+using Xunit.v3;
 
 // Most tests wait for most of their time. The collection Timing has the tests that cannot share the machine.
-[assembly: CollectionBehavior(MaxParallelThreads = 4)]
+[assembly: Parallelization(MaxThreads = 4)]
 [assembly: CaptureConsole]

@@ -1,5 +1,6 @@
 global using Xunit;
+using Xunit.v3;
 
 // Three nodes at a time: each waits for its disk most of the time.
-[assembly: CollectionBehavior(MaxParallelThreads = 3)]
+[assembly: Parallelization(MaxThreads = 3)]
 [assembly: CaptureConsole]

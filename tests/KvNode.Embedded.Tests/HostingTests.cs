@@ -63,7 +63,8 @@ public sealed class HostingTests : IDisposable
     public async Task AWrongValueFailsTheValidation(string setting, string message)
     {
         using var host = Build(setting);
-        Assert.Contains(message, Assert.Throws<OptionsValidationException>(host.Services.GetRequiredService<IStartupValidator>().Validate).Message);
+        var validator = host.Services.GetRequiredService<IAsyncStartupValidator>();
+        Assert.Contains(message, (await Assert.ThrowsAsync<OptionsValidationException>(() => validator.ValidateAsync())).Message);
         _ = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
         Assert.False(Directory.Exists(_nodes.Path("a")));
     }

@@ -1,9 +1,11 @@
 using System.Collections.Concurrent;
 using KvNode.Testing;
 using Xunit;
+using Xunit.Sdk;
+using Xunit.v3;
 
 // Some tests change the culture and the variables of the process.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Parallelization(Mode = ParallelMode.None)]
 
 namespace KvNode.Embedded.Tests;
 

@@ -1,5 +1,6 @@
 global using Xunit;
+using Xunit.v3;
 
 // Most tests wait for most of their time. The collection Timing has the tests that cannot share the machine.
-[assembly: CollectionBehavior(MaxParallelThreads = 2)]
+[assembly: Parallelization(MaxThreads = 2)]
 [assembly: CaptureConsole]

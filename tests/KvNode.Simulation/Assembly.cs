@@ -1,5 +1,7 @@
 global using Xunit;
+using Xunit.Sdk;
+using Xunit.v3;
 
 // The simulations use all processors by themselves.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Parallelization(Mode = ParallelMode.None)]
 [assembly: CaptureConsole]

@@ -48,8 +48,9 @@ if [ ! -x "$folder/kvnode" ]; then
     sed -i '/^      "Microsoft.NET.ILLink.Tasks": {/,/^      }/d' "$tree"/src/*/packages.lock.json
     echo "building release $1 into $folder" >&2
 
+    # They target an earlier .NET, and run on the present one.
     (cd "$tree" && DOTNET_TieredPGO=0 dotnet publish src/KvNode.Server --configuration Release --output program --nologo --verbosity quiet \
-        -nodeReuse:false -maxCpuCount:1 -p:SharedCompilationId="${KVNODE_COMPILER:-$compiler}" -p:RestoreLockedMode=true -p:NuGetAudit=false \
+        -nodeReuse:false -maxCpuCount:1 -p:SharedCompilationId="${KVNODE_COMPILER:-$compiler}" -p:RestoreLockedMode=true -p:NuGetAudit=false -p:RollForward=Major \
         -p:IsAotCompatible=false -p:TreatWarningsAsErrors=false -p:RunAnalyzers=false -p:GenerateDocumentationFile=false -p:DebugType=none) >&2 9>&-
     mv "$tree/program" "$folder"
 fi

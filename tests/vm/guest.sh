@@ -73,7 +73,7 @@ share_package() {
 # Debian's Node.js is too old for Testcontainers.
 share_node() {
     local target=share/testcontainers
-    need_oracle NODEJS nodejs 20 node || die 69 "Node.js 20 is missing: install micromamba"
+    need_oracle NODEJS nodejs 26 node || die 69 "Node.js 26 is missing: install micromamba"
     mkdir -p $target/{bin,lib}
     cp "$NODEJS" $target/bin
     ldd "$NODEJS" | awk -v own="$(dirname "$(dirname "$NODEJS")")" 'index($3, own) == 1 { print $3 }' | xargs cp --target-directory $target/lib

@@ -50,24 +50,15 @@ internal struct ListShape
     public static ListShape Read(ReadOnlySpan<byte> stored)
     {
         var shape = default(ListShape);
-        Reverse(MemoryMarshal.Cast<byte, long>(stored[..Bytes]), MemoryMarshal.Cast<ListShape, long>(new Span<ListShape>(ref shape)));
+        BinaryPrimitives.ReverseEndianness(MemoryMarshal.Cast<byte, long>(stored[..Bytes]), MemoryMarshal.Cast<ListShape, long>(new Span<ListShape>(ref shape)));
         return shape;
     }
 
     public readonly void Write(Span<byte> target) =>
-        Reverse(MemoryMarshal.Cast<ListShape, long>(new ReadOnlySpan<ListShape>(in this)), MemoryMarshal.Cast<byte, long>(target[..Bytes]));
+        BinaryPrimitives.ReverseEndianness(MemoryMarshal.Cast<ListShape, long>(new ReadOnlySpan<ListShape>(in this)), MemoryMarshal.Cast<byte, long>(target[..Bytes]));
 
     /// <summary>The whole tree of a list of this length, with its removed elements.</summary>
     public readonly ListPiece TreeOf(long count) => new(ListPiece.Node, Root, count - FrontCount - BackCount + FrontSkip + BackSkip);
-
-    /// <summary>The library's method for spans shuffles vectors. The native program cannot assume SSSE3, so it would do that byte by byte.</summary>
-    private static void Reverse(ReadOnlySpan<long> source, Span<long> target)
-    {
-        for (var i = 0; i < source.Length; i++)
-        {
-            target[i] = BinaryPrimitives.ReverseEndianness(source[i]);
-        }
-    }
 }
 
 /// <summary>Consecutive elements of a list, and the records that hold them.</summary>

@@ -94,7 +94,9 @@ internal sealed class ReplicaOfFeature : IFeature, ITies
     public IEnumerable<Tie> TiesOf(IFeatureHost host, ICopyCheck check) => State.Current is null ? [] : [new Tie(TieName)];
 
     private static Dictionary<string, SourceOrder> Wanted(IFeatureHost host) =>
-        host.State.CopyCheck?.HoldOn(TieName) is null && SourceLink.OrderOf(host) is { } order ? new(StringComparer.Ordinal) { [JobName] = order } : [];
+        host.State.CopyCheck?.HoldOn(TieName) is null && SourceLink.OrderOf(host) is { } order
+            ? new(StringComparer.Ordinal) { [JobName] = order }
+            : [with(StringComparer.Ordinal)];
 
     private static void WriteInfo(InfoFields to, IFeatureHost host, Source source)
     {

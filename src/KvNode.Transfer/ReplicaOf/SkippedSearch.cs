@@ -10,7 +10,7 @@ internal sealed class SkippedSearch(Action<string> say)
     private const int NamesMax = 100;
     private const int NameBytesMax = 50;
 
-    private readonly HashSet<string> _named = [];
+    private readonly HashSet<string> _named = [with(StringComparer.Ordinal)];
 
     public static bool Covers(CommandArgs args) => args[0].TrimStart((byte)'_') is [(byte)'F' or (byte)'f', (byte)'T' or (byte)'t', (byte)'.', ..] and { Length: <= NameBytesMax };
 

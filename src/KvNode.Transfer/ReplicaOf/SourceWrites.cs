@@ -90,7 +90,7 @@ internal sealed class SkippedData(SourceState state, ILogger log)
 {
     private const int KindsNamedMax = 100;
 
-    private readonly HashSet<string> _named = [];
+    private readonly HashSet<string> _named = [with(StringComparer.Ordinal)];
 
     /// <param name="problem">Why it cannot be stored.</param>
     /// <param name="kind">Problems of one kind are named once; null: its text is its kind.</param>

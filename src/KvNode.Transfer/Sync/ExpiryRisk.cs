@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Commands.Table;
-using KvNode.Commands.Users;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 

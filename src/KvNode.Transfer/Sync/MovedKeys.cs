@@ -2,7 +2,6 @@ using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
-using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.ReplicaOf;
 

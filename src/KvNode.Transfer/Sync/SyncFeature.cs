@@ -53,7 +53,7 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
     public void Start(IFeatureHost host, TimeProvider time)
     {
         _runs = new(
-            host, time, PollPeriod, () => host.State.CopyCheck?.HoldOn(TieName) is null ? Wanted(ClusterSettings.Of(host.Store)) : [],
+            host, time, PollPeriod, () => host.State.CopyCheck?.HoldOn(TieName) is null ? Wanted(ClusterSettings.Of(host.Store)) : [with(StringComparer.Ordinal)],
             sync => new SyncRun(sync, _directory, text => TransferLog.SyncNote(host.Logger, sync.Source, text), run => IsStillWanted(host, sync.Source, run)), _inUse);
         _control = new SyncControl(host, _runs, new SemaphoreSlim(1));
         _host = host;

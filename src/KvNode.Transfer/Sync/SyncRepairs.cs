@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using KvNode.Commands.Table;
-using KvNode.Commands.Users;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;

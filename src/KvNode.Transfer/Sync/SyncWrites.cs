@@ -2,7 +2,6 @@ using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Streams;
-using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.ReplicaOf;
 

@@ -5,6 +5,7 @@ using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.AspNetCore.Connections;
 using Xunit;
+using FileHandleType = Microsoft.AspNetCore.Connections.FileHandleType;
 
 namespace KvNode.Server.Tests;
 

@@ -9,7 +9,7 @@ internal sealed class JoinNotices(Action<bool, string> note, TimeProvider time)
     private static readonly TimeSpan SayAgain = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
-    private readonly Dictionary<string, (string Text, bool IsWarning, long At)> _said = [];
+    private readonly Dictionary<string, (string Text, bool IsWarning, long At)> _said = [with(StringComparer.Ordinal)];
     private readonly long _began = time.GetTimestamp();
 
     /// <param name="about">The node that was asked in vain, or the reason to wait.</param>

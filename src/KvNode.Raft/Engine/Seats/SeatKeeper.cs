@@ -26,7 +26,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     private readonly JoinNotices _notices = new(host.Note, TimeProvider.System);
     private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private readonly QuorumWatch _quorum = new(book, host);
-    private readonly HashSet<string> _learned = [];
+    private readonly HashSet<string> _learned = [with(StringComparer.Ordinal)];
     private readonly long _startedAt = Stopwatch.GetTimestamp();
     private volatile string? _obstacle;
     private volatile bool _isInDoubt;

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics;
-using System.Runtime.Intrinsics.X86;
 using KvNode.Search.Records.Vectors;
 using KvNode.Storage;
 
@@ -39,12 +38,6 @@ internal sealed class SignBounds
         _sums = new Vector128<int>[form.BlockCodes / Vector128<int>.Count];
     }
 
-    /// <summary>The native program asks for SSSE3 at run time. A type argument takes that question out of the loop.</summary>
-    private interface IShuffle
-    {
-        static abstract Vector128<byte> Look(Vector128<byte> table, Vector128<byte> indexes);
-    }
-
     /// <param name="bounds">For all slots.</param>
     public void Compute(CodeBlock block, Span<float> bounds)
     {
@@ -55,14 +48,7 @@ internal sealed class SignBounds
         // The second step keeps the sum of all levels within 16 bits.
         var step = Math.Max(FixedMath.PeakOf(_query.Residual) / LevelMax, length * MathF.Sqrt(width) / (ushort.MaxValue - width));
         var total = FillTables(step);
-        if (Ssse3.IsSupported)
-        {
-            Sum<X64Shuffle>(block);
-        }
-        else
-        {
-            Sum<AnyShuffle>(block);
-        }
+        Sum(block);
 
         var noise = RotationError * _query.QueryLength;
         var doubt = (Deviations * MathF.Sqrt((length * length) + (LevelVariance * width * step * step))) + (2 * noise * MathF.Sqrt(width));
@@ -84,16 +70,15 @@ internal sealed class SignBounds
 
     /// <summary>Adds the entries for one byte of each vector of a group.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static void Add<TShuffle>(ref byte codes, ref Vector128<byte> tables, nuint column, ref Vector128<byte> front, ref Vector128<byte> back)
-        where TShuffle : struct, IShuffle
+    private static void Add(ref byte codes, ref Vector128<byte> tables, nuint column, ref Vector128<byte> front, ref Vector128<byte> back)
     {
         var nibble = Vector128.Create((byte)15);
         var low = Unsafe.Add(ref tables, 2 * column);
         var high = Unsafe.Add(ref tables, (2 * column) + 1);
         var first = Vector128.LoadUnsafe(ref codes, column * CodeBlock.GroupCodes);
         var second = Vector128.LoadUnsafe(ref codes, (column * CodeBlock.GroupCodes) + 16);
-        front += TShuffle.Look(low, first & nibble) + TShuffle.Look(high, (first.AsUInt16() >>> 4).AsByte() & nibble);
-        back += TShuffle.Look(low, second & nibble) + TShuffle.Look(high, (second.AsUInt16() >>> 4).AsByte() & nibble);
+        front += Vector128.ShuffleNative(low, first & nibble) + Vector128.ShuffleNative(high, (first.AsUInt16() >>> 4).AsByte() & nibble);
+        back += Vector128.ShuffleNative(low, second & nibble) + Vector128.ShuffleNative(high, (second.AsUInt16() >>> 4).AsByte() & nibble);
     }
 
     /// <summary>Separates the sums of 16 lanes. <see cref="CodeBlock.LaneOf"/> makes them come out in the order of their slots.</summary>
@@ -135,8 +120,7 @@ internal sealed class SignBounds
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private void Sum<TShuffle>(CodeBlock block)
-        where TShuffle : struct, IShuffle
+    private void Sum(CodeBlock block)
     {
         var columns = _tables.Length / 2;
         var groups = block.Slots / CodeBlock.GroupCodes;
@@ -155,10 +139,10 @@ internal sealed class SignBounds
             {
                 CacheLine.Prefetch(MemoryMarshal.CreateReadOnlySpan(ref codes, 4 * CodeBlock.GroupCodes), AheadBytes);
                 Vector128<byte> front = default, back = default;
-                Add<TShuffle>(ref codes, ref tables, 0, ref front, ref back);
-                Add<TShuffle>(ref codes, ref tables, 1, ref front, ref back);
-                Add<TShuffle>(ref codes, ref tables, 2, ref front, ref back);
-                Add<TShuffle>(ref codes, ref tables, 3, ref front, ref back);
+                Add(ref codes, ref tables, 0, ref front, ref back);
+                Add(ref codes, ref tables, 1, ref front, ref back);
+                Add(ref codes, ref tables, 2, ref front, ref back);
+                Add(ref codes, ref tables, 3, ref front, ref back);
                 frontPairs += front.AsUInt16();
                 frontOdd += front.AsUInt16() >>> 8;
                 backPairs += back.AsUInt16();
@@ -170,15 +154,5 @@ internal sealed class SignBounds
             Widen(frontPairs, frontOdd, _sums.AsSpan(8 * group, 4));
             Widen(backPairs, backOdd, _sums.AsSpan((8 * group) + 4, 4));
         }
-    }
-
-    private readonly struct X64Shuffle : IShuffle
-    {
-        public static Vector128<byte> Look(Vector128<byte> table, Vector128<byte> indexes) => Ssse3.Shuffle(table, indexes);
-    }
-
-    private readonly struct AnyShuffle : IShuffle
-    {
-        public static Vector128<byte> Look(Vector128<byte> table, Vector128<byte> indexes) => Vector128.Shuffle(table, indexes);
     }
 }

@@ -17,7 +17,7 @@ internal sealed class ClientFilter
     private static readonly string[] Names = [.. Negatable, "MAXAGE", "IDLE", "SKIPME", .. Array.ConvertAll(Negatable, static name => Negation + name)];
 
     // By name: of a filter that stands twice, the last one counts.
-    private readonly Dictionary<string, Predicate<ClientInfo>> _filters = [];
+    private readonly Dictionary<string, Predicate<ClientInfo>> _filters = [with(StringComparer.Ordinal)];
 
     /// <summary>For COMMAND DOCS.</summary>
     public static string Syntax => "[ID client-id [client-id ...]] [TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [USER username] [ADDR address] [LADDR address] "

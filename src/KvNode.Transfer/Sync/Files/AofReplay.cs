@@ -1,6 +1,5 @@
 using System.IO.Hashing;
 using KvNode.Commands.Table;
-using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Sync.Files;

@@ -27,7 +27,7 @@ internal sealed class FileLoad : IDisposable
     private readonly Channels _channels = new();
     private readonly RespWriter _reply = new() { BytesMax = int.MaxValue };
     private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };
-    private readonly HashSet<string> _named = [];
+    private readonly HashSet<string> _named = [with(StringComparer.Ordinal)];
     private long _skipped;
     private bool _hasModuleWrites;
     private WriteView _view;

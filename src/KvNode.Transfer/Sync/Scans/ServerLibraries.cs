@@ -15,7 +15,7 @@ internal sealed record ServerLibraries(Dictionary<string, string>[] Masters, str
         {
             // A server that has never heard of functions has none. One that hides the command may count them.
             var counted = server.Sum("memory", "number_of_libraries");
-            return counted == 0 || (counted is null && ScannedServer.IsUnknown(error)) ? new([[]], Obstacle: null, HasAny: false)
+            return counted == 0 || (counted is null && ScannedServer.IsUnknown(error)) ? new([[with(StringComparer.Ordinal)]], Obstacle: null, HasAny: false)
                 : new([], $"{server} refuses FUNCTION LIST: {ScannedServer.TextOf(error)}", HasAny: counted > 0);
         }
 
