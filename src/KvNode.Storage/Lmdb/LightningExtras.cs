@@ -20,19 +20,6 @@ internal static unsafe class LightningExtras
         return created;
     }
 
-    /// <summary>Stores a record whose value the caller then writes into <paramref name="room"/>.</summary>
-    public static MDBResultCode Reserve(this LightningCursor cursor, scoped ReadOnlySpan<byte> key, int valueBytes, CursorPutOptions options, out Span<byte> room)
-    {
-        fixed (byte* bytes = key)
-        {
-            var name = NewValue(key.Length, bytes);
-            var value = NewValue(valueBytes, null);
-            var result = mdb_cursor_put(HandleOf(cursor), ref name, ref value, options | CursorPutOptions.ReserveSpace);
-            room = result == MDBResultCode.Success ? value.AsWritableSpan() : default;
-            return result;
-        }
-    }
-
     public static bool IsOutermostWrite(this LightningTransaction transaction) => transaction is { IsReadOnly: false, ParentTransaction: null };
 
     /// <summary>Only LMDB 1.0 tells it.</summary>
@@ -55,28 +42,6 @@ internal static unsafe class LightningExtras
         var database = transaction.OpenDatabase().WithoutFinalizer();
         HandleOf(database) = FreePagesHandle;
         return database;
-    }
-
-    /// <summary>Disposes, and also frees an environment that could not be opened. Once.</summary>
-    public static void Close(this LightningEnvironment environment)
-    {
-        if (!environment.IsOpened)
-        {
-            mdb_env_close(HandleOf(environment));
-        }
-
-        environment.Dispose();
-    }
-
-    /// <summary>Disposes, and also frees the reader slot of a transaction that is reset.</summary>
-    public static void Close(this LightningTransaction transaction)
-    {
-        if (transaction is { State: LightningTransactionState.Reset, Environment.IsOpened: true })
-        {
-            mdb_txn_abort(HandleOf(transaction));
-        }
-
-        transaction.Dispose();
     }
 
     /// <summary>Disposes, and also frees a cursor that has outlived its read transaction.</summary>
@@ -104,7 +69,4 @@ internal static unsafe class LightningExtras
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_handle")]
     private static extern ref uint HandleOf(LightningDatabase database);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Constructor)]
-    private static extern MDBValue NewValue(int size, byte* data);
 }

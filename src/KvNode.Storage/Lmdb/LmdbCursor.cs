@@ -81,7 +81,7 @@ internal sealed class LmdbCursor(LightningCursor cursor, Action<Exception>? dama
     private MDBResultCode Reserve(scoped ReadOnlySpan<byte> key, int valueBytes, CursorPutOptions flags, out Span<byte> room)
     {
         _hasFound = false;
-        var result = cursor.Reserve(key, valueBytes, flags, out room);
+        var result = cursor.Reserve(key, valueBytes, out room, flags);
         if (room.Length > CheckedPages.InlineBytes)
         {
             environment.NoteValue(room);

@@ -246,7 +246,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         }
         catch
         {
-            environment.Close();
+            environment.Dispose();
             throw;
         }
     }

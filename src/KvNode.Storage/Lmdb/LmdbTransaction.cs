@@ -61,8 +61,6 @@ internal sealed class LmdbTransaction(LightningTransaction transaction, LmdbEnvi
             }
             catch (LightningException e)
             {
-                // LightningDB now takes the transaction for ended, but it still has its reader slot.
-                transaction.Reset();
                 environment.ThrowUnlessRecovered(e, "renew of a read transaction");
             }
         }
@@ -158,7 +156,7 @@ internal sealed class LmdbTransaction(LightningTransaction transaction, LmdbEnvi
             return;
         }
 
-        transaction.Close();
+        transaction.Dispose();
         if (!transaction.IsReadOnly)
         {
             Dirty.End();

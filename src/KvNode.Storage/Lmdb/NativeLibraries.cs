@@ -17,7 +17,7 @@ public static class NativeLibraries
 
     /// <summary>Asks LMDB for its version, so that a machine without it says so at start and not at the first
     /// use.</summary>
-    /// <exception cref="NativeLibraryMissingException">LMDB is absent, or not of the 0.9 line from 0.9.24 on; on the portable path, not 1.0.1. The program
+    /// <exception cref="NativeLibraryMissingException">LMDB is absent, or not of the 0.9 line from 0.9.24 on; on the portable path, not 1.0.4. The program
     /// exits with 69 (service unavailable).</exception>
     /// <remarks>Any thread, any number of times.</remarks>
     public static void Require() => Require(AskVersion);
@@ -34,9 +34,9 @@ public static class NativeLibraries
             throw Unfit(Platform.IsPortable ? e.Message.ReplaceLineEndings(" ") : null);
         }
 
-        if (Platform.IsPortable && version is not { Major: 1, Minor: 0, Build: 1 })
+        if (Platform.IsPortable && version is not { Major: 1, Minor: 0, Build: 4 })
         {
-            throw Unfit($"version {version} is there, and 1.0.1 is needed");
+            throw Unfit($"version {version} is there, and 1.0.4 is needed");
         }
 
         if (!Platform.IsPortable && version is not { Major: 0, Minor: 9, Build: >= 24 })
