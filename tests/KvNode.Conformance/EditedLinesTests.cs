@@ -130,6 +130,7 @@ public sealed class EditedLinesTests : IDisposable
     {
         Restart(Admin + Ann, flag, FilePath);
         Restart("# nothing\n", flag, FilePath);
+        Assert.Equal(flag == "--acl-file", _node!.LogWith("Listening on").Contains("users that --acl-file lacks: ann.", StringComparison.Ordinal));
         Assert.Equal("-NOAUTH +OK", Ask("GET k", "AUTH ann a"));
         Restart(text: null);
         Assert.Equal("-NOAUTH +OK", Ask("GET k", "AUTH ann a"));

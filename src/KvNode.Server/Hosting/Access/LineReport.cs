@@ -8,7 +8,8 @@ namespace KvNode.Server.Hosting;
 internal static class LineReport
 {
     /// <param name="canApply">False: the cluster's level is too low for edited lines.</param>
-    public static void Write(ILogger log, LineList own, ClusterState state, bool canApply)
+    /// <param name="hasAclFile">The file may be empty, and then has no line.</param>
+    public static void Write(ILogger log, LineList own, ClusterState state, bool canApply, bool hasAclFile)
     {
         var read = own.Lines.Where(static line => line.Text is not null).ToList();
         var differing = read.Where(line => !line.HoldsIn(state)).ToLookup(static line => line.State == LineState.Settled);
@@ -25,7 +26,7 @@ internal static class LineReport
         var keys = read.Select(static line => line.Key).ToHashSet(StringComparer.Ordinal);
         var unlisted = state.Users.All.Where(static user => user.Name != User.DefaultName).Select(static user => LineRecord.KeyOf(user.Name))
             .Where(key => !keys.Contains(key)).Select(static key => AccessLine.Of(key, LineSource.AclFile, "")).ToList();
-        if (unlisted.Count > 0 && read.Exists(static line => line.Record.Source == LineSource.AclFile))
+        if (unlisted.Count > 0 && hasAclFile)
         {
             Log.UserWarning(log, $"the cluster has users that --acl-file lacks: {AccessLine.NamesOf(unlisted)}. ACL LOAD or ACL DELUSER deletes them, and ACL SAVE writes them");
         }

@@ -27,6 +27,7 @@ internal sealed class LineWatch : IAsyncDisposable
     private readonly LineSurvey _survey;
     private readonly bool _isNew;
     private readonly bool _hasConfigLines;
+    private readonly bool _hasAclFile;
     private readonly AccessLine[] _renames;
     private readonly LogRateLimiter _failures = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private readonly CancellationTokenSource _stop = new();
@@ -47,6 +48,7 @@ internal sealed class LineWatch : IAsyncDisposable
         (_engine, _store, _state, _userWatch, _log) = (parts.Engine, parts.Store, parts.Executor.State, parts.Users, parts.Logger);
         _isNew = ClusterRecovery.IsNew(options.DataDirectory);
         _hasConfigLines = options.Security.HasConfigLines;
+        _hasAclFile = options.Security.UserFile.Length > 0;
         _own = new OwnLines(options.DataDirectory, _isNew, _log);
         _survey = new LineSurvey(_engine);
         var source = wanted.OfFiles?.Contains(CommandRenames.Name) == true ? LineSource.ConfigFile : LineSource.Flag;
@@ -203,7 +205,7 @@ internal sealed class LineWatch : IAsyncDisposable
     private void Report(bool canDecide)
     {
         _isReported = true;
-        LineReport.Write(_log, _own.Present, _state, canDecide);
+        LineReport.Write(_log, _own.Present, _state, canDecide, _hasAclFile);
         _ = _judged.TrySetResult();
     }
 
