@@ -111,6 +111,12 @@ internal sealed record Namespace(string Name)
             return (null, $"a namespace has at most {CommandLimits.NamespacePrefixesMax} prefixes of at most {CommandLimits.NamespacePrefixBytesMax} bytes");
         }
 
+        if (Array.Exists(words, static word => word is ['~', ..] or ['%', _, '~', ..] or ['%', _, _, '~', ..]))
+        {
+            // Taken as a prefix, a user's rule would match no key, and the limit would silently apply to nothing.
+            return (null, "a prefix has no ~ before it, unlike the rule of a user. Write it as in cache:*");
+        }
+
         if (PrefixList.Parse(string.Join(' ', words)) is not { } prefixes)
         {
             return (null, PrefixList.Problem + ", or one of db=, maxmemory= and policy=");

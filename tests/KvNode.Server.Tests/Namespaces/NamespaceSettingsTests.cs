@@ -32,6 +32,8 @@ public sealed class NamespaceSettingsTests : IDisposable
     [Theory]
     [InlineData("namespace-a", "cache", "one * at its end")]
     [InlineData("namespace-a", "a?:*", "one * at its end")]
+    [InlineData("namespace-a", "~a:*", "has no ~ before it")]
+    [InlineData("namespace-a", "%RW~a:*", "has no ~ before it")]
     [InlineData("namespace-a", " ", "only blanks")]
     [InlineData("namespace-a", "a:* db=1,2", "db= needs the number of one database")]
     [InlineData("namespace-a", "db=16", "there is no database 16")]
