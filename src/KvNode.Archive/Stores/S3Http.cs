@@ -15,6 +15,9 @@ internal sealed class S3Http : HttpClientFactory
     /// <summary>A page of a listing has a thousand names, each of 1 KiB at most.</summary>
     private const int AnswerBytesMax = 16 << 20;
 
+    /// <summary>The SDK names the operation in the query. A request for an object has nothing else there.</summary>
+    private const string ObjectQuery = "?x-id=GetObject";
+
     private static readonly HttpClient Client =
         new(new WholeAnswers(MutedMeters.Mute(HttpDialer.NewHandler(ArchiveLimits.RequestTimeout)))) { Timeout = Timeout.InfiniteTimeSpan };
 
@@ -29,7 +32,7 @@ internal sealed class S3Http : HttpClientFactory
         protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
         {
             var response = await base.SendAsync(request, cancellationToken);
-            if (response.IsSuccessStatusCode && request.Method == HttpMethod.Get && request.RequestUri is { Query: "" })
+            if (response.IsSuccessStatusCode && request.Method == HttpMethod.Get && request.RequestUri is { Query: ObjectQuery })
             {
                 // An object. The SDK passes its bytes on unread, and the archive's own checksums cover them.
                 if (response.Headers.NonValidated.TryGetValues("ETag", out var tag))

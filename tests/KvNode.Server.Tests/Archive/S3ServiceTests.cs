@@ -44,7 +44,7 @@ public sealed class S3ServiceTests : IDisposable
         _ = Put(store, "a", 2);
         store.Delete("a");
         Assert.Equal(["a", "a"], _s3.Noncurrent);
-        Assert.Equal(["", "", ""], queries);
+        Assert.Equal(["x-id=PutObject", "x-id=PutObject", "x-id=DeleteObject"], queries);
         _ = Assert.Throws<FileNotFoundException>(() => store.Open("a"));
     }
 
