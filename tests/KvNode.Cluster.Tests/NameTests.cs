@@ -122,7 +122,7 @@ public sealed class NameTests : IDisposable
 
     private DnsEndPoint Name(string label, int seconds = 0)
     {
-        var host = $"{label}.listed.invalid";
+        var host = $"{label}.listed.test";
         File.WriteAllText(_folder.Sub(host), $"{seconds} 127.0.0.1");
         return new DnsEndPoint(host, Ports.Free());
     }

@@ -53,20 +53,20 @@ public sealed class OutsidePartyTests : IDisposable
     [Fact]
     public void ASilentNameServerHoldsUpNoClient()
     {
-        var environment = S3Server.EnvironmentFor("http://s3.silent.invalid");
-        (environment["LD_PRELOAD"], environment["no_proxy"]) = (Shim.Resolver, ".invalid");
+        var environment = S3Server.EnvironmentFor("http://s3.silent.test");
+        (environment["LD_PRELOAD"], environment["no_proxy"]) = (Shim.Resolver, ".test");
         using var node = StartWithOnePoolThread(environment);
         using var migrating = node.Connect();
         using var following = node.Connect();
-        _ = node.LogWith("looking up s3.silent.invalid");
+        _ = node.LogWith("looking up s3.silent.test");
         Assert.Equal("+OK", migrating.Text("SET", "moved", "1"));
-        migrating.Send("MIGRATE", "target.silent.invalid", "1", "moved", "0", "600000");
+        migrating.Send("MIGRATE", "target.silent.test", "1", "moved", "0", "600000");
         migrating.Flush();
-        _ = node.LogWith("looking up target.silent.invalid");
+        _ = node.LogWith("looking up target.silent.test");
         RequireWrite(node);
 
-        Assert.Equal("+OK", following.Text("REPLICAOF", "source.silent.invalid", "1"));
-        _ = node.LogWith("looking up source.silent.invalid");
+        Assert.Equal("+OK", following.Text("REPLICAOF", "source.silent.test", "1"));
+        _ = node.LogWith("looking up source.silent.test");
         using var client = node.Connect();
         Assert.Equal("+PONG", client.Text("PING"));
     }

@@ -9,7 +9,7 @@ namespace KvNode.Cluster.Tests.Harness;
 internal sealed class ClusterCertificates : IDisposable
 {
     /// <summary>The wildcard is for the hosts of <see cref="Names"/>.</summary>
-    private const string Hosts = IssuedCertificate.Loopback + ",DNS:*.listed.invalid";
+    private const string Hosts = IssuedCertificate.Loopback + ",DNS:*.listed.test";
 
     private readonly TempDirectory _folder = new("certificates");
     private readonly IssuedCertificate _authority = Backdate(IssuedCertificate.Authority("cluster"), issuer: null);

@@ -17,7 +17,7 @@ internal sealed class Names(string folder)
 
     public Dictionary<string, string> Variables => new(StringComparer.Ordinal) { ["LD_PRELOAD"] = Shim.Resolver, ["KVRESOLVER_NAMES"] = folder };
 
-    public string NewHost(char machine) => $"{char.ToLowerInvariant(machine)}{++_hosts}.listed.invalid";
+    public string NewHost(char machine) => $"{char.ToLowerInvariant(machine)}{++_hosts}.listed.test";
 
     public IPAddress NewAddress() => new([127, 0, 1, (byte)++_addresses]);
 
