@@ -166,9 +166,6 @@ internal sealed class LocalCommand(
     /// <summary>The command runs at once after MULTI too.</summary>
     public bool IsNeverQueued { get; init; }
 
-    /// <summary>For a row that is <see cref="CommandFlags.Slow"/>: whether this call is short in the node's present state, so that it needs no slow thread.</summary>
-    public Func<IFeatureHost, CommandArgs, bool>? IsShortNow { get; init; }
-
     /// <summary>Runs in its place at <c>--balancer-addr</c>, where the command concerns all members. Null for most.</summary>
     public AsyncHandler? RunAtBalancerPort { get; init; }
 

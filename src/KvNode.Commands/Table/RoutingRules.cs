@@ -1,4 +1,5 @@
 using KvNode.Commands.PubSub;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table;
@@ -8,6 +9,9 @@ internal readonly struct RoutingRules
 {
     /// <summary>Whether a write only reads with these arguments: then it runs under its name with <c>_RO</c>. Null for most.</summary>
     public Func<CommandArgs, bool>? IsReadOnly { get; init; }
+
+    /// <summary>For a local row that is <see cref="CommandFlags.Slow"/>: whether this call is short in the node's present state, so that it needs no slow thread.</summary>
+    public Func<IFeatureHost, CommandArgs, bool>? IsShortNow { get; init; }
 
     /// <summary>Chooses a row that runs in this one's place for some arguments, after the gate. Null for most.</summary>
     public Func<CommandArgs, CommandSpec?>? Variant { get; init; }

@@ -210,7 +210,7 @@ internal static class Dispatcher
     }
 
     private static bool IsShortNow(ref Pass pass, LocalCommand command, CommandArgs args) =>
-        pass.Direct && args.Raw.Length <= Limits.ShortReportArgumentBytesMax && command.IsShortNow?.Invoke(pass.Services.Node, args) == true;
+        pass.Direct && args.Raw.Length <= Limits.ShortReportArgumentBytesMax && command.Routing.IsShortNow?.Invoke(pass.Services.Node, args) == true;
 
     private static Turn RefuseBytes(ref Pass pass, ReadStatus status)
     {

@@ -113,8 +113,12 @@ internal static class PubSubCommands
             Reach = new() { Strict = args => kind == TopicKind.Channel && MayShowKeys(args) ? StrictNeed.AllData : StrictNeed.None },
             Since = since,
             Complexity = "O(N) where N is the number of channels.",
-            Routing = new() { IsRepeatable = true, Crossing = CrossingOf(kind) },
-            IsShortNow = (node, _) => node.Channels.HasFewNames(kind, Limits.PromptChannelsMax, Limits.PromptChannelBytesMax),
+            Routing = new()
+            {
+                IsRepeatable = true,
+                Crossing = CrossingOf(kind),
+                IsShortNow = (node, _) => node.Channels.HasFewNames(kind, Limits.PromptChannelsMax, Limits.PromptChannelBytesMax),
+            },
             RunInScript = (args, view, reply) => List(args, reply, [.. SubscriberRecords.Topics(view, kind).Keys], view.Meter),
         };
 
