@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+
 namespace KvNode.Storage;
 
 /// <summary>One prefix of a <see cref="KeyGroup"/>.</summary>
@@ -10,6 +12,9 @@ internal sealed class PrefixMap
 {
     private readonly GroupPrefix[] _prefixes;
 
+    // The first eight bytes of each prefix as a number, which mostly decides a comparison without a call.
+    private readonly ulong[] _heads;
+
     // A key whose first byte begins no prefix needs no search.
     private readonly bool[] _isFirstByte = new bool[256];
 
@@ -17,6 +22,7 @@ internal sealed class PrefixMap
     {
         _prefixes = [.. prefixes];
         Array.Sort(_prefixes, static (left, right) => Compare(left, right.Table, right.Bytes));
+        _heads = Array.ConvertAll(_prefixes, static prefix => HeadOf(prefix.Bytes));
         foreach (var prefix in _prefixes)
         {
             var firstBytes = prefix.Bytes is [var first, ..] ? _isFirstByte.AsSpan(first, 1) : _isFirstByte;
@@ -45,14 +51,30 @@ internal sealed class PrefixMap
     private static int Compare(in GroupPrefix prefix, int table, ReadOnlySpan<byte> key) =>
         prefix.Table == table ? prefix.Bytes.AsSpan().SequenceCompareTo(key) : prefix.Table - table;
 
+    /// <summary>Zeros fill a short one up, so two different heads have the order of their bytes.</summary>
+    private static ulong HeadOf(ReadOnlySpan<byte> bytes)
+    {
+        if (!BinaryPrimitives.TryReadUInt64BigEndian(bytes, out var head))
+        {
+            for (var i = 0; i < bytes.Length; i++)
+            {
+                head |= (ulong)bytes[i] << (56 - (8 * i));
+            }
+        }
+
+        return head;
+    }
+
     /// <summary>Only the last prefix that is not greater than the key can begin it.</summary>
     private int Search(int table, ReadOnlySpan<byte> key)
     {
+        var head = HeadOf(key);
         var (low, high) = (0, _prefixes.Length);
         while (low < high)
         {
-            var middle = (low + high) / 2;
-            if (Compare(_prefixes[middle], table, key) <= 0)
+            var middle = (low + high) >>> 1;
+            var headsDecide = _prefixes[middle].Table == table && _heads[middle] != head;
+            if (headsDecide ? _heads[middle] < head : Compare(_prefixes[middle], table, key) <= 0)
             {
                 low = middle + 1;
             }
