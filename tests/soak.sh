@@ -91,7 +91,7 @@ upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
 trials="LongTrialTests OperatorDay.OperatorDayTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests Front.FrontRowTests StreamStateTests ReplicaRowTests CollectionOrderTests
-    HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests QuickAnglesTests GeoBorderTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
+    HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests QuickAnglesTests GeoBorderTests SlowDiskTests LargeValueTests ThresholdTests SharedClusterTests CodisMoveTests MirrorTests FeedCopyTests
     SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests FrontFaultTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
