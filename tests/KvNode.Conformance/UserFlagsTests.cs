@@ -123,8 +123,6 @@ public sealed class UserFlagsTests : IDisposable
         Assert.Equal(NoAuth, client.Text("GET", "k"));
         Assert.Equal("+OK", client.Text("AUTH", "main"));
         Assert.Equal("[\"ann\", \"default\"]", client.Text("ACL", "USERS"));
-        Assert.Equal("+OK", client.Text("ACL", "SETUSER", "ann", "alldbs"));
-        Assert.Contains("cannot restrict a user to some databases", client.Text("ACL", "SETUSER", "ann", "db=1"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Authentication;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.Runtime.Credentials;
@@ -137,10 +138,14 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
         catch (Exception e) when (e is not OutOfMemoryException)
         {
             // The SDK has no common type for its errors, and passes on those of HTTP, XML and its sources of credentials.
-            var reason = timeout.IsCancellationRequested ? $"no answer within {patience.TotalSeconds} s" : e.Message.ReplaceLineEndings(" ").Trim();
+            var reason = timeout.IsCancellationRequested ? $"no answer within {patience.TotalSeconds} s" : CauseOf(e).Message.ReplaceLineEndings(" ").Trim();
             throw new IOException($"{Location}/{name}: {reason}", e);
         }
     }
+
+    /// <summary>Of a failed TLS handshake, only the innermost error says what is wrong with the certificate.</summary>
+    private static Exception CauseOf(Exception error) =>
+        error is AuthenticationException or HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } ? error.GetBaseException() : error;
 
     /// <summary>A page without names is not the end: it may cover only deleted ones. A listing that is cut must not pass for a shorter archive.</summary>
     /// <returns>Null after the last page.</returns>

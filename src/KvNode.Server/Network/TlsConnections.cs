@@ -97,7 +97,7 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
         {
             if (stay is not { AskedToGo: true })
             {
-                Log.TlsRefused(log, connection.RemoteEndPoint?.ToString() ?? "?", e.Message);
+                Log.TlsRefused(log, connection.RemoteEndPoint?.ToString() ?? "?", e.GetBaseException().Message);
             }
 
             return null;

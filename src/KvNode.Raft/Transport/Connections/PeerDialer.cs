@@ -82,7 +82,7 @@ internal sealed class PeerDialer(TransportOptions options, NoticeBoard? board = 
             {
                 IOException => failure,
                 OperationCanceledException => new TransportException("it does not answer in time", failure),
-                SocketException or AuthenticationException => new TransportException(failure.Message, failure),
+                SocketException or AuthenticationException => new TransportException(failure.GetBaseException().Message, failure),
 
                 // A host that is no name.
                 ArgumentException => new TransportException($"'{target.Address}' cannot be called: {failure.Message}", failure),
