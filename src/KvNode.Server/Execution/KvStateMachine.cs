@@ -358,7 +358,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         ReleaseKeys(hasHeard: false);
     }
 
-    /// <summary>The executor knows the users, the wanted events and the slot indexes by itself: it needs those of a state that it has not
+    /// <summary>The executor knows the users, the settings and the slot indexes by itself: it needs those of a state that it has not
     /// made.</summary>
     public void LoadState()
     {
@@ -370,6 +370,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         _ = executor.Slots.Release(store, executor.Channels);
         HoldClock();
         var settings = ClusterSettings.In(view);
+        executor.Stats.Apply(settings);
+        executor.Channels.Tracking.Limit(settings.TrackedKeysMax);
         executor.Channels.Events.Kinds = settings.KeyEvents;
         NoteLookups(settings);
         WatchExpiry();

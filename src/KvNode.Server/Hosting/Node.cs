@@ -148,7 +148,6 @@ internal abstract class Node(NodeParts parts) : IAsyncDisposable
 
         Parts.Machine.LastBeforeStart = Parts.Engine.Status.LastLog;
         Parts.Executor.Cursors.Node = Parts.Engine.Status.NodeId;
-        Parts.ApplySettings();
     }
 
     protected async Task ListenAsync(ReplayListener loading, SessionServices services)

@@ -2,7 +2,6 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Scripting;
-using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
@@ -154,13 +153,6 @@ internal sealed class NodeParts
         Gate.Abandon();
         _ = _stranded.TrySetResult();
         _ = Restart.TrySetResult("to start again as a new node");
-    }
-
-    /// <summary>Gives the stored settings of the cluster to the parts that keep a copy.</summary>
-    public void ApplySettings()
-    {
-        Stats.Apply(ClusterSettings.Of(Store));
-        Executor.Channels.Tracking.Limit(Stats.Settings.TrackedKeysMax);
     }
 
     public void ApplyGuards(ReplicaGuards guards)

@@ -149,9 +149,6 @@ internal sealed class ServingNode : Node
             _repairOrder.Rounds.Poll,
             _ => Measure(),
             NoteFirstReply,
-
-            // CONFIG SET applies the settings at once. A snapshot may bring others.
-            _ => Parts.ApplySettings(),
             _ => CheckSize(),
             _ => maxMemory.Poll(Control),
             _ => stats.KeyUses?.Maintain(store, options.Memory.KeyUsesBytes),
