@@ -102,8 +102,10 @@ public sealed class FrontConnectionTests
         var (worker, idle, admin) = (_shards.Front(0), _shards.Front(2), _shards.Front());
         string[] ids = [.. new[] { worker, idle, admin }.Select(static client => client.Call("CLIENT", "ID").Text)];
         _ = worker.Post("BLPOP a 0");
-        admin.Until($"CLIENT UNBLOCK {ids[0]} ERROR", ":1");
+        var unblocked = "";
+        RedisServers.Until(() => (unblocked = admin.Ask($"CLIENT UNBLOCK {ids[0]} ERROR")) != ":0" || worker.Socket.Poll(0, SelectMode.SelectRead), () => admin.Ask("CLIENT LIST"));
         worker.ExpectNext("-UNBLOCKED client unblocked via CLIENT UNBLOCK");
+        Assert.Equal(":1", unblocked);
         admin.ExpectMatch($"CLIENT UNBLOCK {ids[0]}; CLIENT KILL ID {ids[0]} NAME other; CLIENT KILL ID {ids[0]} SKIPME maybe", "^:0 :0 -ERR syntax error$");
         admin.Expect($"CLIENT KILL ID {string.Join(' ', ids)} SKIPME NO", ":3");
         Assert.All([worker, idle, admin], static client => Assert.Empty(client.ReadToEnd()));
