@@ -2,10 +2,12 @@
 
 const assert = require('assert');
 const http = require('http');
-const { RedisStore } = require('connect-redis');
 const session = require('express-session');
 const { createClient } = require('redis');
 const { throughFailover, until } = require('./survive');
+
+// The package exports itself only to `import`, which does not look at NODE_PATH.
+const { RedisStore } = require(`${process.env.NODE_PATH}/connect-redis/dist/connect-redis.js`);
 
 const [node, ...cluster] = process.argv.slice(2).map(Number);
 
