@@ -108,6 +108,20 @@ public sealed class EditedLinesTests : IDisposable
     }
 
     [Fact]
+    public void AUserWhoseLineHasOnlyARevokedPasswordIsNamedAndANewPasswordLetsItIn()
+    {
+        string[] flags = ["--acl-file", FilePath];
+        foreach (var password in (string[])["one", "two", "one"])
+        {
+            Restart($"user default on >{password} ~* &* +@all\n", flags);
+        }
+
+        _ = _node!.LogWith("have no password left, and cannot log in: default.");
+        Restart("user default on >three ~* &* +@all\n", flags);
+        Assert.Equal("-WRONGPASS -WRONGPASS +OK", Ask("AUTH one", "AUTH two", "AUTH three"));
+    }
+
+    [Fact]
     public void NoLineOpensOrEnablesAUserAndANewUserIsTheWayBackIn()
     {
         string[] flags = ["--acl-file", FilePath];

@@ -24,6 +24,7 @@ internal static class RevisionCommands
             HiddenFlags = CommandFlags.Write,
             Acl = AclCategories.Dangerous,
             Event = KeyEvent.None,
+            Reach = new() { Strict = static _ => StrictNeed.AllData },
             Routing = new() { Crossing = Crossing.Scripts },
         },
     ];

@@ -11,6 +11,10 @@ internal static class EventRights
     /// <summary>Whether a subscription by this name or pattern is meant for keyspace events.</summary>
     public static bool IsForEvents(ReadOnlySpan<byte> name) => name.StartsWith("__keyspace"u8) || name.StartsWith("__keyevent"u8) || name.StartsWith("__key*"u8);
 
+    /// <summary>Sentinel's clients drop their connections at a message on such a channel.</summary>
+    public static bool IsOfSentinel(ReadOnlySpan<byte> channel) =>
+        channel.SequenceEqual("+switch-master"u8) || channel.SequenceEqual("+sdown"u8) || channel.SequenceEqual("-sdown"u8) || channel.SequenceEqual("+slave"u8);
+
     /// <summary>Whether a subscriber of the channel gets the message.</summary>
     public static bool MayHear(UserRights rights, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message, bool isStrict)
     {

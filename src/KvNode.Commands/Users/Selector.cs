@@ -303,9 +303,9 @@ internal sealed class Selector(bool isStrict, int level)
                 return false;
             }
 
-            // A forged event could end another application's session. A subscriber without keys would wait for events in vain.
+            // A subscriber without keys would wait for events in vain.
             var isOfOthers = command is WriteCommand
-                ? !EventRights.Allows(this, args[at], args[at + 1], isKeyspaceStrict)
+                ? Forges(args[at], args[at + 1], isKeyspaceStrict)
                 : isKeyspaceStrict && !HasSomeKeys && EventRights.IsForEvents(args[at]);
             if (isOfOthers)
             {
@@ -315,4 +315,9 @@ internal sealed class Selector(bool isStrict, int level)
 
         return true;
     }
+
+    /// <summary>A forged keyspace event could end another application's session, and forged news of a failover all its connections.</summary>
+    private bool Forges(ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message, bool isKeyspaceStrict) => EventRights.IsOfSentinel(channel)
+        ? isKeyspaceStrict && !(HasAllKeys && Databases.IsAll)
+        : !EventRights.Allows(this, channel, message, isKeyspaceStrict);
 }

@@ -22,7 +22,7 @@ public sealed class KeptApartTests : IDisposable
         cluster|countkeysinslot cluster|info cluster|keyslot cluster|links cluster|myid cluster|myshardid cluster|nodes cluster|overview cluster|shards cluster|slot-stats cluster|slots
         command|count command|docs command|getkeys command|getkeysandflags command|info command|list
         function|dump function|kill function|list function|stats script|exists script|flush script|kill script|load script|show
-        memory|doctor memory|malloc-stats memory|purge memory|stats raiserev raft|info raftleader raftpeers raftstate raftstats
+        memory|doctor memory|malloc-stats memory|purge memory|stats raft|info raftleader raftpeers raftstate raftstats
         psubscribe publish pubsub|numpat pubsub|numsub pubsub|shardnumsub punsubscribe subscribe unsubscribe
         slotinfo slotshashkey slotsinfo slotsrestore-async-ack slotsrestore-async-auth
         """.Split([' ', '\n']);

@@ -118,6 +118,7 @@ public sealed class OwnKeysTests : IDisposable
     [InlineData("~a:*", "PUBSUB CHANNELS")]
     [InlineData("~a:*", "FUNCTION FLUSH")]
     [InlineData("~* db=0", "FUNCTION FLUSH")]
+    [InlineData("~a:*", "RAISEREV 1")]
     [InlineData("", "KEYS *")]
     [InlineData("", "SCAN 0")]
     public void OnlyTheStrictRulesRefuse(string rules, string command)
@@ -127,6 +128,18 @@ public sealed class OwnKeysTests : IDisposable
         Assert.StartsWith(NoKeys, _node.AsApp(command), StringComparison.Ordinal);
         Assert.Contains("reason key ", _node.AsAdmin("ACL LOG"), StringComparison.Ordinal);
         Assert.Equal("6 OK OK", _node.AsAdmin($"DBSIZE ; CONFIG SET acl-strict-keyspace no ; ACL DRYRUN app {command}"));
+    }
+
+    [Theory]
+    [InlineData("~a:* &+switch-master")]
+    [InlineData("~* db=0 &*")]
+    public void AnApplicationCannotForgeAFailover(string rules)
+    {
+        _node.LogIn(rules);
+        Assert.Equal("0", _node.AsApp("PUBLISH +switch-master forged"));
+        Assert.Equal("OK 0", _node.AsAdmin($"{Strict} ; PUBLISH +switch-master forged"));
+        Assert.StartsWith("-NOPERM ", _node.AsApp("PUBLISH +switch-master forged"), StringComparison.Ordinal);
+        Assert.Equal("OK", _node.AsAdmin("ACL DRYRUN app SUBSCRIBE +switch-master"));
     }
 
     [Theory]

@@ -21,6 +21,7 @@ internal static class LineReport
         if (differing[true].Where(static line => line.UserName is not null).ToList() is [_, ..] overtaken)
         {
             Log.UsersDiffer(log, AccessLine.NamesOf(overtaken));
+            WarnOfLockedOut(log, overtaken, state);
         }
 
         var keys = read.Select(static line => line.Key).ToHashSet(StringComparer.Ordinal);
@@ -35,6 +36,16 @@ internal static class LineReport
         {
             Log.SettingWarning(log, $"The cluster keeps its renamed commands, although this node has no {CommandRenames.Name}. "
                 + $"To give all commands their names back, restart most voters with --{CommandRenames.Name} PING PING");
+        }
+    }
+
+    private static void WarnOfLockedOut(ILogger log, List<AccessLine> lines, ClusterState state)
+    {
+        var lockedOut = lines.FindAll(line => state.Users.Find(line.UserName!)?.Rights is { IsOn: true, HasNoPassword: false, Passwords.Count: 0 });
+        if (lockedOut.Count > 0)
+        {
+            Log.UserWarning(log, $"these users have no password left, and cannot log in: {AccessLine.NamesOf(lockedOut)}. "
+                + "A line brings back no earlier password: send ACL LOAD as another user, or restart with a password that the user has never had");
         }
     }
 }
