@@ -161,7 +161,8 @@ measure() { # name label command...
 redis_load() { # port requests args...
     local line
     line=$(redis-benchmark -p "$1" -n "$2" --csv "${@:3}" 2>/dev/null | grep -v '"test"' | tail -1)
-    tr -d '"' <<<"$line" | awk -F, -v q="$2" '{print $2 "," $7 "," q} END {exit NF < 7}'
+    # The first field is the command, which may have commas.
+    tr -d '"' <<<"$line" | awk -F, -v q="$2" 'NF >= 8 {print $(NF - 6) "," $(NF - 1) "," q} END {exit NF < 8}'
 }
 
 # The messages a second that reach all subscribers of the channel; the digits in its name say how many these are.
