@@ -29,7 +29,7 @@ public sealed class SharedBackupTests : IDisposable
         Assert.Equal("+OK", worker.Text("AUTH", "worker", "w"));
         Assert.StartsWith("-ERR max number of clients", second.Text("AUTH", "worker", "w"), StringComparison.Ordinal);
         Assert.StartsWith("-NOPERM", worker.Text("SELECT", 1), StringComparison.Ordinal);
-        Assert.Equal(50, worker.Call("KEYS", "*").Texts().Count());
+        Assert.Equal(50, worker.Call("KEYS", "*").Texts().Length);
         RedisServers.Until(() => !worker.Call("INFO", "namespaces").Text.Contains("counting=1", StringComparison.Ordinal));
         Assert.StartsWith("-OOM command not allowed when namespace 'jobs'", worker.Text("SET", "jobs:new", value), StringComparison.Ordinal);
         Assert.Contains("namespace_jobs:keys=50,", worker.Call("INFO", "namespaces").Text, StringComparison.Ordinal);
