@@ -342,10 +342,11 @@ public sealed class ShardCheckTests : IDisposable
     public void ASealInvalidatesAllCachedKeys()
     {
         _ = Ask("HELLO 3", "CLIENT TRACKING ON", "GET {h}");
-        _shard.Set(SlotState.Sealed);
 
-        // The session looks at the key again after its reply, and may find the seal there too.
-        Assert.Contains(_client.AskUntil(">2\r\n$10\r\ninvalidate\r\n_\r\n"), (string[])["", ">2\r\n$10\r\ninvalidate\r\n*1\r\n$3\r\n{h}\r\n"], StringComparer.Ordinal);
+        // The session looks at the key again after its reply. If it found the seal there, it would also invalidate that key, before or after all.
+        _ = Ask("PING");
+        _shard.Set(SlotState.Sealed);
+        Assert.Empty(_client.AskUntil(">2\r\n$10\r\ninvalidate\r\n_\r\n"));
     }
 
     [Fact]
