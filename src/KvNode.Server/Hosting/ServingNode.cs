@@ -149,6 +149,9 @@ internal sealed class ServingNode : Node
             _repairOrder.Rounds.Poll,
             _ => Measure(),
             NoteFirstReply,
+
+            // A much lower tracking-table-max-keys is reached in steps.
+            _ => Parts.Executor.Channels.Tracking.Limit(stats.Settings.TrackedKeysMax),
             _ => CheckSize(),
             _ => maxMemory.Poll(Control),
             _ => stats.KeyUses?.Maintain(store, options.Memory.KeyUsesBytes),
