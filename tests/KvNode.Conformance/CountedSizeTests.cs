@@ -40,7 +40,7 @@ public sealed class CountedSizeTests
         using var theirs = redis.Connect(Patience);
         using var ours = node.Connect(Patience);
         var ratios = Array.ConvertAll(Shapes, shape => (shape.Name, Ratio: (double)Growth(ours, shape) / GrowthFromEmpty(theirs, shape)));
-        Assert.True(Array.TrueForAll(ratios, static shape => shape.Ratio is > 0.33 and < 1.15), string.Join('\n', ratios));
+        Assert.True(Array.TrueForAll(ratios, static shape => shape.Ratio is > 0.33 and < 1.1), string.Join('\n', ratios));
     }
 
     /// <summary>Redis frees an outgrown table of keys at some later time, which would be subtracted from the next shape.</summary>
