@@ -108,6 +108,7 @@ public sealed class ServiceTests : IDisposable
         FillAndRestartCold(machine);
         using var client = machine.Connect();
         Assert.All(Enumerable.Range(0, Keys), i => Assert.Equal("+OK", client.Text("SET", $"new:{i}", new string('x', 20_000))));
+        Assert.Contains("new:", client.Call("MEMORY", "PREFIXES").Items!.Select(static row => row[1].Text), StringComparer.Ordinal);
         _stage.Until("the cache is at its limit", () => long.Parse(machine.Info("memory", "used_memory") ?? "0") is > 11 << 20 and <= 12 << 20);
     }
 

@@ -21,7 +21,7 @@ internal static class CommandList
     /// The list has their syntax and summary, and only the names of the rest. <c>FEED</c> has its own page.</summary>
     private static readonly string[] Described =
     [
-        "KEYS", "PDEL", "DELIF", "SET", "DELEX", "GETREV", "RAISEREV", "OBJECT|IDLETIME", "WAIT", "WAITAOF",
+        "KEYS", "PDEL", "DELIF", "SET", "DELEX", "GETREV", "RAISEREV", "OBJECT|IDLETIME", "MEMORY|PREFIXES", "WAIT", "WAITAOF",
         "TIME", "BGREWRITEAOF", "LASTSAVE", "FAILOVER", "LATENCY|TIMELINE", "READONLY", "SCRIPT|KILL", "FUNCTION|KILL",
         "CLUSTER|COUNT-FAILURE-REPORTS", "CLUSTER|FAILOVER", "CLUSTER|TAKEOVER", "CLUSTER|DETACH", "CLUSTER|LEAVING", "CLUSTER|RESET", "CLUSTER|OVERVIEW",
         "SENTINEL|IS-MASTER-DOWN-BY-ADDR", "SENTINEL|MONITOR", "SENTINEL|CONFIG", "SENTINEL|PENDING-SCRIPTS",

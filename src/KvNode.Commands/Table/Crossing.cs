@@ -49,6 +49,9 @@ internal enum Crossing : byte
 
     RandomKey,
 
+    /// <summary>MEMORY PREFIXES: the front adds up the shards' rows.</summary>
+    Prefixes,
+
     /// <summary>PDEL, FLUSHDB and FLUSHALL.</summary>
     Deletion,
 
@@ -82,7 +85,7 @@ internal static class Crossings
     extension(Crossing crossing)
     {
         /// <summary>The command finds keys that it does not name. PERSISTED: a script of a front's client can call it only for anchored keys.</summary>
-        public bool NeedsAllKeys => crossing is Crossing.Listing or Crossing.Scan or Crossing.Count or Crossing.RandomKey or Crossing.Deletion;
+        public bool NeedsAllKeys => crossing is Crossing.Listing or Crossing.Scan or Crossing.Count or Crossing.RandomKey or Crossing.Deletion or Crossing.Prefixes;
 
         public bool MaySplit => crossing is Crossing.SplitValues or Crossing.SplitSum or Crossing.SplitOk;
     }

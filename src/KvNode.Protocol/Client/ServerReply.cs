@@ -49,6 +49,11 @@ internal sealed record ServerReply(char Type, byte[]? Text, ServerReply[] Items)
     private static ServerReply Read(ref ReplyReader reader, int depthLeft)
     {
         var kind = (char)reader.Read(out var text, out var count);
+        if (kind == '%')
+        {
+            (kind, count) = ('*', 2 * count);
+        }
+
         if (kind != '*')
         {
             return new ServerReply(kind, count < 0 ? null : text.ToArray(), []);

@@ -277,6 +277,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             Crossing.Listing => new Listing(front, command).RunAsync(),
             Crossing.Scan => new ShardScan(front, command).RunAsync(),
             Crossing.Count => new AllSlots(front).CountAsync(command),
+            Crossing.Prefixes => new AllSlots(front).RankPrefixesAsync(command),
             Crossing.RandomKey => new AllSlots(front).DrawKeyAsync(command),
             Crossing.Deletion => new AllSlots(front).DeleteAsync(command),
             Crossing.Users or Crossing.Functions or Crossing.Settings or Crossing.Scripts when front.Routes.IsSharded => new Broadcast(front, command).RunAsync(),

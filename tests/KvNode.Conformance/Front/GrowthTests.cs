@@ -48,6 +48,27 @@ public sealed partial class GrowthTests : IDisposable
     }
 
     [Fact]
+    public void CheckProposesTheLargePrefixesThatAreNotSpreadYet()
+    {
+        var a = Start(Waits);
+        var data = Serving(a);
+        foreach (var (prefix, keys, bytes) in ((string, int, int)[])[("größe:", 2000, 200), ("cache:", 1500, 100), ("a b:", 1500, 100), ("tiny:", 1000, 0), ("few:", 3, 200_000)])
+        {
+            Assert.Equal("+OK", data.Text("EVAL", "for i=1,ARGV[2] do redis.call('SET',ARGV[1]..i,('x'):rep(ARGV[3])) end return redis.status_reply('OK')", 0, prefix, keys, bytes));
+        }
+
+        data.Expect("CONFIG RESETSTAT", "+OK");
+        var found = Passed("check", a, "--accept=rules");
+        Assert.Matches(@"\n  größe:\* has 2,000 keys and [\d.]+K, \d+% of database 0\n  cache:.*\nProposal: CONFIG SET spread-keys 'größe:\* cache:\*'\n", found);
+        Assert.Equal("+OK", data.Text("CONFIG", "SET", "spread-keys", "größe:* own:*"));
+        Assert.Contains("spread-keys 'größe:* own:* cache:*'", Passed("check", a), StringComparison.Ordinal);
+        Assert.Equal("+OK", data.Text("CONFIG", "SET", "spread-keys", "größe:* cache:*"));
+        Assert.DoesNotMatch("(?i)proposal|clients", Passed("check", a));
+        data.Expect("ACL SETUSER default -memory", "+OK");
+        Assert.Matches("No proposal for spread-keys: .*NOPERM", Passed("check", a));
+    }
+
+    [Fact]
     public void RulesOfSeriesNeedOneSlot()
     {
         var (a, b) = (Start([.. Waits, "--spread-keys", "ts:*"]), Start(Waits));

@@ -36,6 +36,21 @@ public sealed class SpreadKeyTests : IClassFixture<SpreadFixture>
         _shards.Data(2).ExpectMatch("CLUSTER KEYSLOT a; GET a", "^:16384 -ANCHORED .*balancer port");
     }
 
+    /// <summary>The anchored prefix is the largest one of its shard, but not of all keys.</summary>
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void PrefixesAreRankedOverAllShards(int protocol)
+    {
+        RespClient[] both = [_shards.Front(protocol: protocol), _fixture.ConnectStandalone(protocol)];
+        var keys = string.Join("; ", Enumerable.Range(0, 30).Select(static i => $"SET cache:{i % 2}:{i} v; SET job:{i % 20} v; SET plain v"));
+        Array.ForEach(both, client => client.Ask($"{keys}; SELECT 3; SET cache:other v; SELECT 0"));
+        Assert.Matches("^[^,]*'prefix'[,:] 'cache:', 'keys'[,:] :30, [^j]*$", both[0].Ask("MEMORY PREFIXES COUNT 1"));
+        string[] lines = ["MEMORY PREFIXES", "MEMORY PREFIXES cache:", "MEMORY PREFIXES none:", "MEMORY PREFIXES COUNT 0", "SELECT 3; MEMORY PREFIXES"];
+        Assert.All(lines, line => Assert.Equal(both[1].Ask(line), both[0].Ask(line)));
+        Assert.Contains("'job:'", _shards.Data(0).Ask("MEMORY PREFIXES COUNT 1"), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void AFeedWorksIfOneSlotHasItsStreamAndItsKeys()
     {

@@ -16,7 +16,7 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
     // Neither Redis 8 nor Valkey 9 has them, except as a Sentinel.
     private const string Own =
         "cluster|detach cluster|leaving cluster|overview cluster|refusals cluster|takeover "
-        + "delif feed feed|create feed|drop feed|help feed|list getrev latency|timeline pdel raft raftaddpeer raftbackup raftleader raftpeers raftremovepeer raftshrinklog "
+        + "delif feed feed|create feed|drop feed|help feed|list getrev latency|timeline memory|prefixes pdel raft raftaddpeer raftbackup raftleader raftpeers raftremovepeer raftshrinklog "
         + "raftsnapshot raftstate raftstats raft|compact raft|dump raft|follow raft|help raft|info raft|mirror raft|scrub raft|server raft|snapshot raft|transfer "
         + "raft|unfollow raiserev sentinel sentinel|ckquorum sentinel|config "
         + "sentinel|failover sentinel|flushconfig sentinel|get-master-addr-by-name sentinel|get-primary-addr-by-name sentinel|help "

@@ -102,6 +102,7 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
         ("SCRIPT|LOAD SCRIPT|FLUSH FUNCTION|LOAD FUNCTION|DELETE FUNCTION|FLUSH FUNCTION|RESTORE", "They write only the system database."),
         ("ACL|SETUSER ACL|DELUSER CONFIG|SET RAISEREV RAFT|FOLLOW RAFT|UNFOLLOW", "They write only the system database."),
         ("FEED|CREATE FEED|DROP FEED|LIST", "They need a feed. FeedTests and FeedLimitTests bound the walk and the page."),
+        ("MEMORY|PREFIXES", "Its work is bounded only beyond these sizes, where MemoryPrefixesTests counts it."),
         ("SPUBLISH", "Its key is a channel."),
         ("OBJECT|FREQ", "It needs a policy of eviction, and then finds its key as OBJECT IDLETIME does."),
     ];

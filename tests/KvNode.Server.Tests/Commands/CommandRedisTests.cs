@@ -67,7 +67,7 @@ public class CommandRedisTests
         "raft|snapshot", "raft|compact", "raft|scrub", "raft|follow", "raft|unfollow", "raft|mirror", "raft|dump", "raft|help", "sentinel",
         "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "httl", "hpttl", "hexpiretime", "hpexpiretime", "hgetdel", "hgetex", "hsetex",
         "msetex", "digest", "increx", "delifeq", "script|show", "client|capa", "commandlog", "commandlog|get", "commandlog|len", "commandlog|reset", "commandlog|help",
-        "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack", "latency|timeline", "cluster|slot-stats", "cluster|overview", "cluster|refusals",
+        "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack", "latency|timeline", "memory|prefixes", "cluster|slot-stats", "cluster|overview", "cluster|refusals",
     ];
 
     [Fact]

@@ -18,6 +18,7 @@ internal static class MemoryCommands
             Subcommands =
             [
                 ObjectCommands.UsageRow,
+                PrefixCommands.Row,
                 Report("DOCTOR", "Says in words whether the memory is used well.", Explain),
                 Report("MALLOC-STATS", "Returns the figures of the memory allocator.", AllocatorStatistics),
                 new LocalCommand("MEMORY|PURGE", 2, CommandFlags.None, "server", "Gives unused memory back to the system.", Purge)

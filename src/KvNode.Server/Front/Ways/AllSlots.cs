@@ -1,4 +1,7 @@
+using System.Text;
+using KvNode.Commands.Keys;
 using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Client;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
@@ -12,7 +15,7 @@ internal sealed record ShardPart(byte[][] Replies, SlotSet? Served)
     public byte[] Reply => Replies.Single();
 }
 
-/// <summary>Commands that need each slot exactly once, and promise no snapshot: DBSIZE, RANDOMKEY, PDEL, FLUSHALL, and a page of SCAN.</summary>
+/// <summary>Commands that need each slot exactly once, and promise no snapshot: DBSIZE, RANDOMKEY, MEMORY PREFIXES, PDEL, FLUSHALL, and a page of SCAN.</summary>
 /// <remarks>Each shard runs the command between FRONT.WATCH and FRONT.CHECK, which say which slots it has served all the while.</remarks>
 internal sealed class AllSlots(FrontParts front)
 {
@@ -64,6 +67,25 @@ internal sealed class AllSlots(FrontParts front)
         if (await ReadAsync(command, [command.Raw], static part => part.Reply) is { } counts)
         {
             AnswerSum(counts);
+        }
+    }
+
+    /// <summary>A prefix may be among the largest only in the sum, so each shard gives all its rows.</summary>
+    public async ValueTask RankPrefixesAsync(PendingCommand command)
+    {
+        var error = front.Output.BeginOwn();
+        if (!PrefixCommands.TryRead(command.Args, error, out var prefix, out var count))
+        {
+            front.Output.Reply(error.Written);
+            return;
+        }
+
+        var forAll = ChannelWords.Encode("MEMORY", ChannelWords.Of("PREFIXES"), prefix, ChannelWords.Of("COUNT"), ChannelWords.Of(int.MaxValue));
+        if (await ReadAsync(command, [forAll], static part => PrefixSize.Parse(ServerReply.Parse(part.Reply))) is { } lists)
+        {
+            var reply = front.Output.BeginOwn();
+            PrefixSize.Write(reply, PrefixSize.Merge(lists, Encoding.Latin1.GetString(prefix)), count);
+            front.Output.Reply(reply.Written);
         }
     }
 

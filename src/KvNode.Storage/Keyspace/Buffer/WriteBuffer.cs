@@ -303,6 +303,9 @@ internal sealed unsafe class WriteBuffer
     public BufferCursor OpenCursor(ulong sequence, int table) =>
         HasKeysOf(table) ? new RunCursor(_order.Snapshot(out var tail), tail, sequence, table) : new RunCursor([], [], sequence, table);
 
+    /// <inheritdoc cref="BufferRange"/>
+    public BufferRange KeysWith(int table, ReadOnlySpan<byte> prefix) => new(_order, table, prefix);
+
     /// <summary>Walks every user key with its newest version, in order. Only when nothing is written any more.</summary>
     public FlushCursor OpenFlush() => new(_order.SortAll());
 

@@ -69,6 +69,23 @@ internal sealed class KeyDraw
         return DrawByWalk(layers, table, tried, clockMs, random);
     }
 
+    /// <summary>Draws one of the long keys that have the same beginning.</summary>
+    /// <param name="key">At first the least of them, on which the cursor stands.</param>
+    /// <returns>The number of keys from which it has drawn.</returns>
+    public static int DrawAmong(DiskCursor disk, ReadOnlySpan<byte> beginning, Random random, ref byte[] key)
+    {
+        var keys = 1;
+        while (keys < KeysOfLinkMax && disk.MoveNext() && disk.Key.StartsWith(beginning))
+        {
+            if (random.Next(++keys) == 0)
+            {
+                key = disk.Key.ToArray();
+            }
+        }
+
+        return keys;
+    }
+
     /// <returns>The key had a chance of one in so many; 0: the tree is empty.</returns>
     private static double DrawRecord(DiskCursor disk, Random random, scoped ref int attempts, out ReadOnlySpan<byte> key)
     {
@@ -84,14 +101,9 @@ internal sealed class KeyDraw
             return odds;
         }
 
-        key = key.ToArray();
-        var link = key[..disk.LinkedBytes];
-        var keys = 1;
-        while (keys < KeysOfLinkMax && disk.MoveNext() && disk.Key.StartsWith(link))
-        {
-            key = random.Next(++keys) == 0 ? disk.Key.ToArray() : key;
-        }
-
+        var drawn = key.ToArray();
+        var keys = DrawAmong(disk, drawn.AsSpan(0, disk.LinkedBytes), random, ref drawn);
+        key = drawn;
         attempts -= keys / KeysOfAttempt;
         return odds * keys;
     }

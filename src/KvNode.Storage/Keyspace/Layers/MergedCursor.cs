@@ -60,6 +60,9 @@ internal sealed class MergedCursor(
         get => _run.Current.Exists ? _run.Current.Key : ReadKey();
     }
 
+    /// <summary>For statistics. <see cref="Key"/> would read all of a long value to verify its name.</summary>
+    public ReadOnlySpan<byte> UnverifiedKey => _run.Current.Exists ? _run.Current.Key : _merge.Key;
+
     /// <summary>The record is neither deleted nor expired.</summary>
     public bool IsLive => !_dead.IsOpen;
 
