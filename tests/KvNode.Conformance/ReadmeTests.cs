@@ -34,9 +34,10 @@ public sealed class ReadmeTests : IDisposable
         // A document without transcripts is not typed by the test below.
         string[] expected =
         [
-            "docs/backup.md", "docs/bloom.md", "docs/commands.md", "docs/feed.md", "docs/json.md",
-            "docs/reference/backup.md", "docs/reference/operation.md", "docs/reference/shards.md", "docs/search.md", "docs/sharing.md",
-            "docs/time-series.md",
+            "docs/backup.md", "docs/bloom.md", "docs/commands.md", "docs/configuration.md", "docs/copies.md", "docs/disks.md", "docs/feed.md",
+            "docs/guarantees.md", "docs/json.md", "docs/machines.md", "docs/operation.md",
+            "docs/reference/backup.md", "docs/reference/operation.md", "docs/reference/shards.md", "docs/search.md", "docs/shards.md", "docs/sharing.md",
+            "docs/sync.md", "docs/time-series.md", "docs/upgrade.md", "docs/users.md", "docs/zones.md",
         ];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
         Assert.NotEmpty(ReadTranscripts(Path.Combine(Repository.Root, "README.md")));
@@ -104,6 +105,9 @@ public sealed class ReadmeTests : IDisposable
         File.CreateSymbolicLink(_directory.Sub("run.sh"), isBuilt ? Path.Combine(Repository.Root, "run.sh") : program);
         Directory.CreateDirectory(_directory.Sub("artifacts/kvnode"));
         File.CreateSymbolicLink(_directory.Sub(Built), program);
+
+        // The guides for operators type "kvnode", as on a machine that has the package.
+        _path = $"{_directory.Sub("artifacts/kvnode")}:{_path}";
     }
 
     private string WithOurPorts(string line) =>

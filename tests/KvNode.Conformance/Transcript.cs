@@ -29,7 +29,7 @@ internal sealed record TranscriptStep(string Command, string[] Expected)
 }
 
 /// <summary>A fenced block of a document that begins with <c>```console</c>: lines <c>$ command</c>, and under each what it prints.</summary>
-/// <remarks>Bash runs all blocks of one document in one new directory, where <c>run.sh</c> and <c>artifacts/kvnode/kvnode</c> start the program under test.
+/// <remarks>Bash runs all blocks of one document in one new directory, where <c>run.sh</c>, <c>kvnode</c> and <c>artifacts/kvnode/kvnode</c> start the program under test.
 /// redis-cli prints as on a terminal. The test replaces the ports 4920 to 4922 by free ones.</remarks>
 /// <param name="GoesOn">Marked <c>console node</c>: its command keeps running, as in a terminal of its own, while the later blocks run.</param>
 internal sealed record TranscriptBlock(bool GoesOn, TranscriptStep[] Steps)
