@@ -381,6 +381,16 @@ internal static class CommandLimits
     /// <summary>The buckets of one series in a range with EMPTY.</summary>
     public const int SeriesEmptyBucketsMax = 10_000_000;
 
+    /// <summary>The keys that one thread's table of a recording of HOTKEYS holds for one metric.</summary>
+    public const int HeavyKeysMax = 2048;
+
+    /// <summary>The keys that a thread, a member or a shard reports for one metric. It is four times the longest list of HOTKEYS GET, because a key
+    /// that is moderately hot everywhere may be the hottest in the sum.</summary>
+    public const int ReportedHotKeysMax = 256;
+
+    /// <summary>HOTKEYS keeps and shows so much of a key's name.</summary>
+    public const int HotKeyNameBytesMax = 1024;
+
     /// <summary>The aggregators of one series in a query, as in Redis.</summary>
     public const int SeriesAggregatorsMax = 16;
 

@@ -383,6 +383,15 @@ internal static class Limits
     /// <summary>A wait for the other members' part in a pause takes so much more than <c>--leader-wait</c>, which may be 0.</summary>
     public static readonly TimeSpan PausePatienceMin = TimeSpan.FromSeconds(2);
 
+    /// <summary>A recording of HOTKEYS without DURATION stops after so long, because it slows each command, and its operator may forget it.</summary>
+    public const int HotKeySecondsDefault = 3600;
+
+    /// <summary>A member that joins a recording later than this says that its counts are incomplete.</summary>
+    public const int HotKeyLateMilliseconds = 1000;
+
+    /// <summary>Another shard may take so much more than <c>--leader-wait</c> to report its hot keys, because it waits for a silent member.</summary>
+    public static readonly TimeSpan HotKeyMemberPatience = TimeSpan.FromSeconds(3);
+
     /// <summary>A PAUSE or UNPAUSE that meets a later one at another member begins again so often.</summary>
     public const int PauseAttemptsMax = 3;
 

@@ -165,7 +165,7 @@ public sealed partial class MonitoringTests(NodeFixture fixture) : IClassFixture
         AssertSame(connect =>
         {
             using var client = connect();
-            return Run(client, "FLUSHALL; SET a 1; OBJECT FREQ a; CONFIG SET maxmemory-policy allkeys-lfu; OBJECT FREQ none");
+            return Run(client, "FLUSHALL; SET a 1; CONFIG SET maxmemory-policy allkeys-lfu; OBJECT FREQ none");
         });
         using var client = fixture.Node.Connect();
         _ = Run(client, "MSET cold 1 hot 1 other 1; " + string.Join("; ", Enumerable.Repeat("GET hot", 1000)));

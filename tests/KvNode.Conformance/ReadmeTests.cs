@@ -37,7 +37,7 @@ public sealed class ReadmeTests : IDisposable
             "docs/backup.md", "docs/bloom.md", "docs/commands.md", "docs/configuration.md", "docs/copies.md", "docs/disks.md", "docs/feed.md",
             "docs/guarantees.md", "docs/json.md", "docs/machines.md", "docs/operation.md",
             "docs/reference/backup.md", "docs/reference/operation.md", "docs/reference/shards.md", "docs/search.md", "docs/shards.md", "docs/sharing.md",
-            "docs/sync.md", "docs/time-series.md", "docs/upgrade.md", "docs/users.md", "docs/zones.md",
+            "docs/sync.md", "docs/time-series.md", "docs/upgrade.md", "docs/usage.md", "docs/users.md", "docs/zones.md",
         ];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
         Assert.NotEmpty(ReadTranscripts(Path.Combine(Repository.Root, "README.md")));

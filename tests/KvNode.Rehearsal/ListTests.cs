@@ -27,6 +27,8 @@ public sealed class ListTests : IDisposable
         _ = first.Start();
         _stage.Until("the empty node has the key", () => first.Ask("GET", "key") == "\"value\"");
         _stage.Until("it votes", () => first.Ask("INFO", "raft").Split("voter=1").Length == 4);
+        Assert.Equal(("+OK", "+OK"), (first.Ask("HOTKEYS", "START", "METRICS", "2", "CPU", "NET", "DURATION", "600"), machines[1].Ask("SET", "hot-key", "1")));
+        Assert.Contains("hot-key", machines[2].Ask("HOTKEYS", "GET"), StringComparison.Ordinal);
         _stage.Until("there is a full backup", () => first.Info("persistence", "archive_last_backup_time") is not (null or "0"));
 
         Array.ForEach(machines, StopAndEmpty);

@@ -77,7 +77,7 @@ public sealed class AclFileTests : IDisposable
     /// <summary>Lines that ACL SAVE wrote in Redis 7.0, Redis 8.8 and Valkey 9.1.</summary>
     [Theory]
     [InlineData("off resetchannels +@all -@admin -flushall -pfdebug", "off resetchannels +@all -@admin -flushall -pfdebug")]
-    [InlineData("off sanitize-payload ~* resetchannels -@all +@array +hexpire +hotkeys|get", "off ~* resetchannels -@all +@array +hexpire +hotkeys|get")]
+    [InlineData("off sanitize-payload ~* resetchannels -@all +@array +hexpire +script|debug", "off ~* resetchannels -@all +@array +hexpire +script|debug")]
     [InlineData($"on sanitize-payload #{Hash} ~* resetchannels alldbs +@all -client|capa", $"on #{Hash} ~* resetchannels +@all -client|capa")]
     [InlineData("off sanitize-payload resetchannels alldbs -@all (~y resetchannels alldbs -@all +set)", "off resetchannels -@all (~y resetchannels -@all +set)")]
     [InlineData("off ~* resetchannels db=3,4 +@all (~x resetchannels resetdbs -@all +get)", "off ~* resetchannels db=3,4 +@all (~x resetchannels resetdbs -@all +get)")]

@@ -46,6 +46,7 @@ public sealed class ProcessStateTests
         ["ColdGate.t_dropped"] = Scratch,
         ["CommandReader.t_inline"] = Scratch,
         ["Crc32C.t_joined"] = Scratch,
+        ["HotCalls.t_began"] = Scratch,
         ["NamespaceCheck.t_ranges"] = Scratch,
         ["IndexWriter.t_name"] = Scratch,
         ["IndexWriter.t_statistics"] = Scratch,

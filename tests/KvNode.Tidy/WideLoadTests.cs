@@ -21,7 +21,7 @@ public sealed class WideLoadTests
     [
         ("AUTH QUIT RESET", "A connection sends them once. bench/apps.sh times a connect with AUTH."),
         ("CLIENT", "The other subcommands set a connection up, or are an operator's."),
-        ("ACL BGREWRITEAOF BGSAVE DEBUG FAILOVER LOLWUT MODULE RAISEREV SAVE SHUTDOWN", "An operator sends them by hand."),
+        ("ACL BGREWRITEAOF BGSAVE DEBUG FAILOVER HOTKEYS LOLWUT MODULE RAISEREV SAVE SHUTDOWN", "An operator sends them by hand."),
         ("COMMAND CONFIG|RESETSTAT CONFIG|REWRITE LATENCY MEMORY SLOWLOG|RESET", "Monitors do not poll these subcommands."),
         ("COMMANDLOG", "Redis lacks it, and it reads the same lists as SLOWLOG."),
         ("MIGRATE MONITOR PSYNC REPLCONF REPLICAOF SLAVEOF SYNC", "They need a second server, or answer with an endless stream."),

@@ -88,6 +88,9 @@ internal static class ObjectCommands
         }
     }
 
+    private static ReadOnlySpan<byte> NoLfuPolicy => "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when "u8
+        + "switching between policies at runtime LRU and LFU data will take some time to adjust."u8;
+
     private static void Frequency(ref ReadContext cx)
     {
         if (!TryFind(ref cx, out _, out _))
@@ -109,8 +112,9 @@ internal static class ObjectCommands
         }
         else
         {
-            cx.Reply.Error("ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when "u8
-                + "switching between policies at runtime LRU and LFU data will take some time to adjust."u8);
+            // redis-cli --hotkeys prints this error. A script gets Redis's words alone, because it could store them.
+            var advice = stats is null ? ""u8 : " To find hot keys under any policy, send HOTKEYS START METRICS 2 CPU NET DURATION 10, and then HOTKEYS GET."u8;
+            cx.Reply.Error([.. NoLfuPolicy, .. advice]);
         }
     }
 

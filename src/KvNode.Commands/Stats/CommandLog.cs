@@ -82,6 +82,10 @@ internal sealed class CommandLog
         }
     }
 
+    /// <summary>The beginning of a long word, and the length of its rest.</summary>
+    public static byte[] Shortened(ReadOnlySpan<byte> kept, int droppedBytes) =>
+        droppedBytes > 0 ? [.. kept, .. RespError.Compose("... ("u8, droppedBytes, " more bytes)"u8)] : kept.ToArray();
+
     // Under the lock.
     private void Shorten()
     {
@@ -99,9 +103,7 @@ internal sealed class CommandLog
             words[i] = i == ArgumentsMax - 1 && args.Count > ArgumentsMax
                 ? RespError.Compose("... ("u8, args.Count - ArgumentsMax + 1, " more arguments)"u8)
                 : isSecret?.Invoke(args, i) == true ? Redacted.ToArray()
-                : args[i].Length > ArgumentBytesMax
-                    ? [.. args[i][..ArgumentBytesMax], .. RespError.Compose("... ("u8, args[i].Length - ArgumentBytesMax, " more bytes)"u8)]
-                    : args[i].ToArray();
+                : Shortened(args[i][..Math.Min(args[i].Length, ArgumentBytesMax)], droppedBytes: args[i].Length - ArgumentBytesMax);
         }
 
         return words;

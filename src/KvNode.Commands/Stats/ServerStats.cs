@@ -95,6 +95,9 @@ internal sealed class ServerStats
     /// <summary>Somebody was connected within the last second.</summary>
     public volatile bool HasClients;
 
+    /// <summary>Null: HOTKEYS does not record.</summary>
+    public volatile HotKeyCounts? HotKeys;
+
     private CommandStats[] _commands = [];
     private long _dataPeakBytes;
     private volatile ClusterSettings _settings = ClusterSettings.Default;

@@ -83,7 +83,9 @@ internal static class CommandRules
 
         var (wordsMin, variable) = CommandSyntax.Measure(arguments);
         var named = (container is null ? 1 : 2) + wordsMin;
-        Require(row, Math.Abs(row.Arity) == named, "has an arity that its syntax does not have");
+
+        // Redis lets HOTKEYS START pass without its required words, and answers with an error that names them.
+        Require(row, Math.Abs(row.Arity) == named || row.Name == "HOTKEYS|START", "has an arity that its syntax does not have");
         Require(row, row.Arity < 0 || !variable, "takes a fixed number of arguments of a syntax that varies");
     }
 

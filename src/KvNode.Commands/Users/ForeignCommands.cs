@@ -14,7 +14,6 @@ internal static class ForeignCommands
     private static readonly FrozenSet<string> WithSubcommands = Names("""
         client|import-source module|load module|loadex module|unload script|debug
         cluster|flushslot cluster|migration cluster|slot-stats cluster|syncslots
-        hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop
         sentinel|debug sentinel|info-cache sentinel|simulate-failure
         """);
 

@@ -90,7 +90,9 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var errors = reply.Errors;
         var replyAt = reply.Length;
         var cx = new ReadContext(args, view, reply, Cursors, State, clusterMs, scriptBudget, waitedMs);
+        Stats.HotKeys?.BeginCall();
         ReadStep.Run(command, ref cx);
+        Stats.HotKeys?.EndRead(command, cx, reply.Length - replyAt);
 
         // A read whose reply is too long for here runs again elsewhere: that one counts.
         ReadObservers.Tell(command, cx, Stats, Channels);
@@ -449,8 +451,9 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     }
 
     /// <summary>Counts the command as failed.</summary>
-    private static byte[] RefusalOf(CommandSpec command, CommandArgs args, in Replies replies, WorkBudget budget, OverBudgetException cause, BudgetStep step)
+    private byte[] RefusalOf(CommandSpec command, CommandArgs args, in Replies replies, WorkBudget budget, OverBudgetException cause, BudgetStep step)
     {
+        Stats.HotKeys?.EndWrite(command, args, replies, replyBytes: 0);
         var sent = RunAsCommands.SentBy(command, ref args);
         _ = Interlocked.Add(ref sent.Stats.Failed, replies.Writer.Client is null ? 0 : 1);
         return budget.Refusal(sent, cause, step);
@@ -489,7 +492,9 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         reply.BeginWrite();
         var messages = Channels.Mark();
         (view.IsWriting, reply.FollowsRedis70) = (true, level < ClusterLevel.Second);
+        Stats.HotKeys?.BeginCall();
         Load += RunAndMeasure(command, ref cx);
+        Stats.HotKeys?.EndWrite(command, args, replies, reply.Length - replyAt);
         (view.IsWriting, reply.FollowsRedis70) = (false, false);
         if (Channels.Mark() != messages)
         {

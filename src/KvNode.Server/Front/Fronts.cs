@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using KvNode.Commands.Table;
 using KvNode.Raft.Transport;
+using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 using KvNode.Sockets;
@@ -35,6 +36,7 @@ internal sealed class Fronts : IFronts, IDisposable
         PartRoom = new PartRoom(clients, Patience);
         Departure = new Departure(services, clients, setPortOpen);
         services.Node.ClusterPause?.OrderOtherShards = milliseconds => ShardPauses.OrderAsync(this, milliseconds);
+        services.Executor.State.Feature<HotKeysFeature>().OtherShards = () => ShardHotKeys.Others(this);
     }
 
     public SessionServices Services { get; }

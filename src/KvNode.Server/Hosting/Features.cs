@@ -45,6 +45,7 @@ internal static class Features
         Feature.Of(ClientCommands.Table, ServerCommands.Table, ConfigCommands.Table, PersistenceCommands.Table, ReplicationCommands.Table),
         .. TransferFeatures.Replication,
         Feature.Of(ModuleCommands.Table, CommandLogCommands.Table, LatencyCommands.Table, DebugCommands.Table, IntrospectionCommands.Table),
+        Feature.Of<HotKeysFeature>(),
         Feature.Of(RaftCommands.Table, MemberCommands.Table, ClusterCommands.Table, SentinelCommands.Table),
         Feature.Of<SentinelNames>(),
     ];

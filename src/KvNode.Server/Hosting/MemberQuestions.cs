@@ -74,6 +74,7 @@ internal static class MemberQuestions
             new(Scrubber.Question, scrub.Scrubber.Answer),
             new(MemberHealth.SnapshotQuestion, repair.AnswerSnapshot),
             new(ReportSender.Question, state.Feature<SubscribersFeature>().AnswerReport),
+            new(HotKeyMessages.Question, state.Feature<HotKeysFeature>().Answer),
             new(UploadHandOver.Question, _ => archiver?.AnswerHandOver() ?? []),
             new(UploadRequest.Question, argument => UploadRequest.Answer(archiver, argument)),
 #if !WITHOUT_TRANSFER

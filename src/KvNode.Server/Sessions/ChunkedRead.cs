@@ -63,6 +63,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
             var began = _began + (long)(chunked.Waited.TotalSeconds * Stopwatch.Frequency);
             connection.Timer.LeaveOut(chunked.Waited);
             services.Executor.Account(command.Spec, command.Args, began, reply, errors);
+            services.Stats.HotKeys?.AddCall(command.Spec, command.Args, began, _sentBytes + reply.Length);
             services.Stats.NoteSizes(command.Spec, command.Args, reply, _sentBytes + reply.Length);
         }
         finally

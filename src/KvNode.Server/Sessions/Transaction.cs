@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
@@ -118,6 +119,10 @@ internal sealed class Transaction(
 
         _queued.Watches.Confirm(view);
         reply.Ok();
+        if (services.Stats.HotKeys is { } counts && services.Table.TryFindRow(args, out var watch))
+        {
+            counts.AddCall(watch, args, began: Stopwatch.GetTimestamp(), "+OK\r\n"u8.Length);
+        }
     }
 
     public async ValueTask WatchAsync(PendingCommand command)

@@ -68,6 +68,7 @@ public class CommandRedisTests
         "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "httl", "hpttl", "hexpiretime", "hpexpiretime", "hgetdel", "hgetex", "hsetex",
         "msetex", "digest", "increx", "delifeq", "script|show", "client|capa", "commandlog", "commandlog|get", "commandlog|len", "commandlog|reset", "commandlog|help",
         "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack", "latency|timeline", "memory|prefixes", "cluster|slot-stats", "cluster|overview", "cluster|refusals",
+        "hotkeys", "hotkeys|get", "hotkeys|help", "hotkeys|reset", "hotkeys|start", "hotkeys|stop",
     ];
 
     [Fact]

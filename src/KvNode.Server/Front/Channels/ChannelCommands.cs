@@ -49,6 +49,7 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
         Row(Mark, 1, "Returns the position of the messages after the session's subscriptions.", missed.MarkAsync),
         Row(Missed, 2, "position. Returns the messages for the session's subscriptions from there on.", missed.FindAsync),
         Row(Invalidate, 1, "Sends the session's client the invalidation of all keys.", InvalidateAll),
+        Row(HotKeys, 2, "request. Passes it to all members, and returns the sum of their hot keys.", ShardHotKeys.AnswerAsync),
         Row(PauseWrites, 2, "milliseconds. Pauses the writes at all members, or ends that with 0. Returns the problems.", ShardPauses.AnswerAsync),
     ];
 

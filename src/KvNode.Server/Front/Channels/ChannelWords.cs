@@ -28,6 +28,7 @@ internal static class ChannelWords
     public const string Mark = "FRONT.MARK";
     public const string Missed = "FRONT.MISSED";
     public const string Invalidate = "FRONT.INVALIDATE";
+    public const string HotKeys = "FRONT.HOTKEYS";
     public const string PauseWrites = "FRONT.PAUSE";
 
     /// <summary>The words behind <see cref="State"/>.</summary>
