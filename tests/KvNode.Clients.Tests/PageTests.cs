@@ -21,6 +21,33 @@ public sealed class PageTests
     public void NoOtherSiteCanSendCommandsOrFrameThePage() => Visit("page-sites.js", "{}", $"{Ports.Free()}");
 
     [Fact]
+    public void APersonDownloadsValuesReadsLargeNumbersAndPagesOnAfterAnError() => Visit("page-paging.js", "{}");
+
+    [Fact]
+    public void APersonReadsLargeItemsAtANodeWithLittleMemory()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var port = Ports.Free();
+        using var node = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}", "--memory", "400mb");
+        Browse(port, "page-large.js");
+    }
+
+    [Fact]
+    public void APersonKeepsTheirSelectionAndIsLedOnWhenThePagesNodeIsRemovedOrDies()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var port = Ports.Free();
+        using var first = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}");
+        using var second = Join(first, directory.Sub("two"), voters: 2, "--http", "127.0.0.1:0");
+        using var third = Join(first, directory.Sub("three"), voters: 3, "--http", "127.0.0.1:0");
+        using var fourth = Join(first, directory.Sub("four"), voters: 4);
+        Array.ForEach([first, second], static node => WaitForInfo(node, "raft", "url=http:", times: 3));
+        Browse(port, "page-own-node.js", [.. new[] { first, second, third, fourth }.Select(static node => $"127.0.0.1:{node.Port}"), $"{second.Process.Pid}"]);
+    }
+
+    [Fact]
     public void APersonAtAFollowerSeesTheBackupAndTheEventsOfTheOthers()
     {
         Libraries.RequireInstalled();
@@ -43,9 +70,7 @@ public sealed class PageTests
         Assert.Equal("+OK", client.Text("SAVE"));
         Assert.False(client.Call("RAFT", "COMPACT").IsError);
 
-        using var person = Libraries.Run(
-            port, "node", "page-events.js", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}", $"127.0.0.1:{third.Port}", $"{repaired.Process.Pid}");
-        Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
+        Browse(port, "page-events.js", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}", $"127.0.0.1:{third.Port}", $"{repaired.Process.Pid}");
     }
 
     [Fact]
@@ -70,8 +95,7 @@ public sealed class PageTests
         // Only the owner takes a key. The values keep the move from ending.
         Assert.All(Enumerable.Range(10, 50), i => Assert.Single(shards, shard => !shard.Call("SET", $"key:{i}", new string('x', 200_000)).IsError));
         Assert.Equal("+OK", from.Text("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "4999", "NODE", to.Call("CLUSTER", "MYID").Text));
-        using var person = Libraries.Run(port, "node", "page-shards.js", $"{source.Process.Pid}");
-        Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
+        Browse(port, "page-shards.js", $"{source.Process.Pid}");
     }
 
     [Fact]
@@ -84,8 +108,7 @@ public sealed class PageTests
         using var other = Nodes.Start(directory.Sub("other"), "--cluster-mode", "--http", $"127.0.0.1:{port}");
         var growth = Tool.Run(Repository.NodeBinary, ["shards", "add", "--accept", "meet", $"127.0.0.1:{anchor.Port}", $"127.0.0.1:{other.Port}"]);
         Assert.True(growth.ExitCode == 0, growth.Errors);
-        using var person = Libraries.Run(port, "node", "page-anchor.js");
-        Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
+        Browse(port, "page-anchor.js");
     }
 
     [Fact]
@@ -115,7 +138,19 @@ public sealed class PageTests
             Assert.Equal("+OK", client.Text("SAVE"));
         }
 
-        using var person = Libraries.Run(port, "node", "page.js", $"127.0.0.1:{joining.Port}", $"{joining.Process.Pid}");
+        Browse(port, "page.js", $"127.0.0.1:{joining.Port}", $"{joining.Process.Pid}");
+    }
+
+    private static NodeProcess Join(NodeProcess leader, string data, int voters, params string[] flags)
+    {
+        var node = Nodes.Start(data, ["--join", $"127.0.0.1:{leader.Port}", .. flags]);
+        WaitForInfo(leader, "raft", "voter=1", times: voters);
+        return node;
+    }
+
+    private static void Browse(int httpPort, string script, params string[] arguments)
+    {
+        using var person = Libraries.Run(httpPort, "node", script, arguments);
         Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
     }
 
@@ -133,7 +168,6 @@ public sealed class PageTests
         var settings = Path.Combine(directory.Path, "webdis.json");
         File.WriteAllText(settings, httpSettings);
         using var node = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}", "--http-config", settings);
-        using var person = Libraries.Run(port, "node", script, arguments);
-        Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
+        Browse(port, script, arguments);
     }
 }

@@ -12,6 +12,9 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
     /// <summary><c>--protected-mode</c>.</summary>
     public bool IsProtected { get; set; }
 
+    /// <summary>A browser gets the <see cref="Page"/> at the path <c>/</c>, and not the reply of a command.</summary>
+    public bool HasPage { get; set; }
+
     /// <inheritdoc cref="HttpSettings.Database"/>
     public int Database { get; init; }
 
@@ -28,7 +31,7 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
                 context, StatusCodes.Status503ServiceUnavailable, caller is null ? "the node has too many clients" : "this connection has ended");
         }
 
-        if (names.IsForeign(context.Request))
+        if (names.IsForeign(context.Request) && !(HasPage && Page.IsOpenedByClick(context.Request)))
         {
             var hint = TrustedNames.IsSilentBrowser(context.Request) ? ". A program must send a Bearer token, or a User-Agent without Mozilla/" : "";
             return RefuseAsync(context, StatusCodes.Status403Forbidden, "the web site of this page is not among the trusted origins" + hint);

@@ -111,7 +111,10 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         if (options.Http is { } http)
         {
             var gate = GateOf(http);
+            gate.HasPage = settings.DefaultRoot.Length == 0;
             await StartWebAsync(http, new NodeRoutes(gate, services.Node, new WebdisRoutes(settings), new WebSocketRoutes(settings, gate)).AnswerAsync);
+            var forClients = new ListenAddress(options.HostForClientsOf(http), ClusterCommands.Split(_webs[^1].Address).Port);
+            services.Node.Addresses?.OwnUrl = $"{(tls is null ? "http" : "https")}://{forClients}";
         }
 
         if (options.SyncHttp is { } syncHttp)

@@ -146,6 +146,9 @@ internal sealed record NodeOptions
     /// <summary>The host by which clients know this node.</summary>
     public string HostForClients => Admin.ClusterCommands.Split(Announce.Length > 0 ? Announce : Advertise).Host;
 
+    /// <summary>The host at which clients reach a further listener of this node.</summary>
+    public string HostForClientsOf(ListenAddress further) => further.IsEveryAddress || further.Host == Listen.Host ? HostForClients : further.Host;
+
     /// <summary><c>--follower</c>.</summary>
     public FollowerReply Follower { get; init; }
 

@@ -27,7 +27,7 @@ internal sealed record SentinelOptions
     /// <param name="port">The real one, if 0 was asked for.</param>
     public string AddressFor(NodeOptions node, int port)
     {
-        var host = Listen!.IsEveryAddress || Listen.Host == node.Listen.Host ? node.HostForClients : Listen.Host;
+        var host = node.HostForClientsOf(Listen!);
         return Advertise.Length > 0 ? Advertise : new ListenAddress(host, port).ToString();
     }
 }

@@ -3,6 +3,7 @@
 // Chromium for the tests of the page.
 
 const assert = require('node:assert');
+const { buffer } = require('node:stream/consumers');
 const { chromium } = require('playwright-core');
 
 // The visit gets a function that opens the page with Playwright's options. An uncaught error or a breach of the content security policy fails it.
@@ -13,9 +14,10 @@ exports.withBrowser = async (visit) => {
       '--host-resolver-rules=MAP *.test 127.0.0.1', '--no-proxy-server'],
   });
   const problems = [];
-  await visit(async ({ at = process.env.HTTP_URL, expectsRefusals, isOtherSite, ...options } = {}) => {
+  await visit(async ({ at = process.env.HTTP_URL, expectsRefusals, expectsFailures, isOtherSite, ...options } = {}) => {
     const page = await browser.newPage(options);
-    const isExpected = (message) => isOtherSite || (expectsRefusals && /status of 40[03]/.test(message.text()));
+    const isExpected = (message) => isOtherSite || (expectsRefusals && /status of 40[03]/.test(message.text()))
+      || (expectsFailures && message.text().startsWith('Failed to load resource'));
     page.on('pageerror', (problem) => problems.push(problem.message));
     page.on('console', (message) => message.type() === 'error' && !isExpected(message) && problems.push(message.text()));
     page.setDefaultTimeout(60_000);
@@ -52,6 +54,21 @@ exports.search = async (page, pattern) => {
   await page.getByLabel('Prefix or pattern').fill(pattern);
   await page.getByRole('button', { name: 'Show' }).click();
 };
+
+exports.hasCommand = (request, name) => request.postData()?.includes(`"${btoa(name)}"`);
+
+// The page begins each look with its permissions, so the second of these requests follows a whole refresh.
+exports.refreshes = async (page) => {
+  await page.waitForRequest(/permissions/);
+  await page.waitForRequest(/permissions/);
+};
+
+exports.downloaded = async (page, button) => {
+  const [file] = await Promise.all([page.waitForEvent('download'), button.click()]);
+  return buffer(await file.createReadStream());
+};
+
+exports.numbers = (size) => Array.from({ length: size }, (_, i) => `${i}`);
 
 exports.confirm = (page) => page.locator('#question-yes').click();
 

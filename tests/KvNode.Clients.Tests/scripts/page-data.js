@@ -16,7 +16,11 @@ const more = (page) => page.locator('#value').getByRole('button', { name: 'More'
 
 async function readToEnd(page) {
   let clicks = 0;
-  for (; await more(page).count() > 0; clicks++) {
+  const hasMore = async () => {
+    await page.locator('#value > [aria-busy]').waitFor({ state: 'detached' });
+    return await more(page).count() > 0;
+  };
+  for (; await hasMore(); clicks++) {
     const before = await page.locator('#value :is(pre, table)').textContent();
     await more(page).click();
     await page.waitForFunction((text) => document.querySelector('#value :is(pre, table)').textContent !== text, before);

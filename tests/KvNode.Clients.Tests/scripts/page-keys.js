@@ -4,13 +4,12 @@
 //   HTTP_URL=http://127.0.0.1:PORT node page-keys.js
 
 const assert = require('node:assert');
-const { asUser, confirm, openView, search, send, showValue, withBrowser } = require('./browser');
+const { asUser, confirm, hasCommand, openView, replyTo, search, send, showValue, withBrowser } = require('./browser');
 
 const MARKUP = '<i>x</i>';
 
 const names = (page) => page.locator('#keys li .mono').allTextContents();
 const value = (page, text) => page.locator('#value').getByText(text).first().waitFor();
-const hasCommand = (request, name) => request.postData()?.includes(`"${btoa(name)}"`);
 
 async function find(page, text) {
   await search(page, text);
@@ -92,6 +91,7 @@ async function views(_, open) {
     assert.deepEqual([hash(bookmarked), await bookmarked.locator('main:visible').count()], [`#${view}`, 1]);
   }
   await openView(bookmarked, 'keys');
+  await bookmarked.getByRole('button', { name: 'More keys' }).waitFor();
   assert.deepEqual([hash(bookmarked), (await names(bookmarked)).length], ['#keys?find=user:1*&key=user:1001', 40]);
   await bookmarked.goBack();
   await bookmarked.reload();
@@ -103,7 +103,7 @@ async function deletion(page, open) {
   const button = (at) => at.locator('#value').getByRole('button', { name: 'Delete' });
   await showValue(page, 'b', 'binary');
   await button(page).click();
-  await page.getByText(/Delete the key b\\xff\\x00 .* in database 3\?/).waitFor();
+  await page.getByText(/Delete the key "b\\xff\\x00 .* in database 3\?/).waitFor();
   await confirm(page);
   await value(page, 'The key is deleted.');
   assert.deepEqual([await names(page), await send('EVAL', "redis.call('SELECT', 3) return redis.call('KEYS', '*')", 0)], [[], ['']]);
@@ -132,9 +132,60 @@ async function deletion(page, open) {
   assert.deepEqual([await send('EXISTS', MARKUP), await page.locator('i').count()], [0, 0]);
 }
 
+// The texts are those that the browser draws, after it has dropped or joined spaces.
+async function similarNames(page) {
+  const long = 'x'.repeat(2000);
+  const similar = ['a b', 'a  b', 'a b ', 'a\tb', 'a\nb', 'a\u00a0b', 'a b\u200b', 'a\\tb', 'a\u00e9', 'ae\u0301', `a${long}1`, `a${long}2`];
+  await send('FLUSHALL');
+  await send('MSET', ...similar.flatMap((name) => [name, 1]));
+  await find(page, 'a');
+  const shown = await page.locator('#keys li .mono').allInnerTexts();
+  assert.equal(new Set(shown.map((text) => text.trim().normalize().replace(/\s/g, ' '))).size, similar.length, `${shown}`);
+  assert.deepEqual(['a b', '"a  b"', '"a b "', '"a b\\xe2\\x80\\x8b"'].filter((name) => !shown.includes(name)), []);
+
+  await send('SADD', 'members', 'a b', 'a  b', 'a b ');
+  await showValue(page, 'members', '"a b "');
+  await page.locator('#value td').nth(2).waitFor();
+  assert.deepEqual((await page.locator('#value td').allInnerTexts()).sort(), ['"a  b"', '"a b "', 'a b']);
+}
+
+async function patternDeletion(page, open) {
+  const fill = (size) => send('EVAL', `for i = 1, ${size} do redis.call('SET', 'tmp:' .. i, i) end`, 0);
+  await fill(30);
+  await search(page, 'tmp:');
+  await page.getByRole('button', { name: 'More keys' }).click();
+  await page.getByText('30 keys.').waitFor();
+  assert.equal(await replyTo(page, 'PDEL tmp:*'), '(integer) 30');
+  await openView(page, 'keys');
+  await page.getByText('No key has this prefix.').waitFor();
+
+  // The button means the search that the list shows, and not a text that is only typed.
+  const button = (at) => at.getByRole('button', { name: 'Delete all' });
+  await fill(12_000);
+  await search(page, 'tmp:');
+  await page.getByLabel('Prefix or pattern').fill('a');
+  await button(page).click();
+  await page.getByText('Delete 12,000 keys that match tmp:*? This cannot be undone.').waitFor();
+  await page.keyboard.press('Enter');
+  await search(page, 'tmp:1???');
+  await button(page).click();
+  await page.getByText('Delete 1,000 keys that match').waitFor();
+  await confirm(page);
+  await page.getByText('1,000 keys are deleted.').waitFor();
+  await page.getByText('No key matches this pattern.').waitFor();
+  assert.deepEqual([(await send('KEYS', 'tmp:*')).length, await send('EXISTS', 'a b')], [11_000, 1]);
+
+  await send('ACL', 'SETUSER', 'owner', 'on', '>secret', '%R~*', '~tmp:2*', '+@all');
+  const owner = await open({ at: `${process.env.HTTP_URL}/#keys?find=tmp:2`, ...asUser('owner') });
+  await button(owner).waitFor();
+  const asked = owner.waitForResponse((response) => hasCommand(response.request(), 'PDEL'));
+  await search(owner, 'tmp:');
+  assert.deepEqual([(await (await asked).json()).allowed, await button(owner).count()], [[false], 0]);
+}
+
 withBrowser(async (open) => {
   const page = await open();
-  for (const part of [patterns, links, views, deletion]) {
+  for (const part of [patterns, links, views, deletion, similarNames, patternDeletion]) {
     await part(page, open);
   }
 });

@@ -28,7 +28,7 @@ async function sendAsThePageDoes(page, target) {
 // The other sites have one page. A POST goes on to the node with all its headers, as it would if the site's name led there by now.
 function serve(request, response) {
   if (request.method !== 'POST') {
-    response.writeHead(200, { 'Content-Type': 'text/html' }).end('<p>another site');
+    response.writeHead(200, { 'Content-Type': 'text/html' }).end(request.url === '/leave' ? `<script>location = '${node}/'</script>` : '<p>another site');
     return;
   }
   const options = { method: 'POST', headers: request.headers };
@@ -57,10 +57,27 @@ async function framing(open) {
   }
 }
 
+// A person's click opens the page, and leaves the other site no hold on it. A link to a command is refused, and so is a visit that a script begins.
+async function links(open) {
+  const page = await open({ at: `http://stranger.test:${port}`, isOtherSite: true });
+  async function statusAfterClick(href) {
+    await page.evaluate((href) => document.body.replaceChildren(Object.assign(document.createElement('a'), { href, target: '_blank', rel: 'opener', text: 'link' })), href);
+    const [response, tab] = await Promise.all([page.context().waitForEvent('response'), page.waitForEvent('popup'), page.getByText('link').click()]);
+    await tab.waitForLoadState();
+    return [response.status(), await tab.evaluate(() => window.opener !== null)];
+  }
+  assert.deepEqual(await statusAfterClick(`${node}/DEL/kept`), [403, true]);
+  assert.deepEqual(await statusAfterClick(`${node}/#key=kept`), [200, false]);
+
+  const other = await open({ at: `http://stranger.test:${port}`, isOtherSite: true });
+  const [response] = await Promise.all([other.waitForResponse(`${node}/`), other.goto(`http://other.test:${port}/leave`, { waitUntil: 'commit' })]);
+  assert.equal(response.status(), 403);
+}
+
 withBrowser(async (open) => {
   const sites = http.createServer(serve).listen(port, '127.0.0.1').unref();
   await send('SET', 'kept', 1);
-  for (const part of [otherSite, rebinding, framing]) {
+  for (const part of [otherSite, rebinding, framing, links]) {
     await part(open);
     assert.equal(await send('EXISTS', 'kept'), 1, part.name);
   }

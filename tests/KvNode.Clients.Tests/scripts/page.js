@@ -41,7 +41,7 @@ async function visit(open) {
   // Keys that are not UTF-8, on both sides of the end of a page. A byte order mark belongs to its key.
   await show('raw:', 'number 0');
   await page.getByRole('button', { name: 'More keys' }).click();
-  await page.getByRole('link', { name: 'raw:\\x98 string' }).click();
+  await page.getByRole('link', { name: '"raw:\\x98" string' }).click();
   await page.locator('#value').getByText('number 24').waitFor();
   assert.equal(await page.locator('#keys li').count(), 25);
   await show('\ufeffmarked', 'behind a mark');

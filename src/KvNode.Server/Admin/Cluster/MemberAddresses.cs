@@ -5,14 +5,14 @@ using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>The addresses at which clients reach the members: <c>--announce</c>, and the Sentinel port. With them come each member's zone,
+/// <summary>The addresses at which clients reach the members: <c>--announce</c>, the Sentinel port and the HTTP port. With them come each member's zone,
 /// priority and durability. Flags decide them, so they are in no log.</summary>
 /// <remarks><para>A node asks each other one on a new connection, and then once a second. A member that does not answer keeps its last addresses.
 /// A node that has never heard them takes them from a third member. Any thread.</para>
 /// <para>ON THE WIRE, in UTF-8.
 /// <code>
 /// answer = line ...                        the answering node's is the first
-/// line   = id blank announced blank sentinel [blank priority blank zone [blank durability]] LF
+/// line   = id blank announced blank sentinel [blank priority blank zone [blank durability [blank url]]] LF
 ///                                          numbers in decimal; the zone percent-encoded; all but the numbers may be empty
 /// </code></para></remarks>
 /// <param name="announced">This node's <c>--announce</c>; empty for none.</param>
@@ -29,6 +29,9 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
     /// <summary>Empty: this node has no Sentinel port.</summary>
     public string OwnSentinel { get; set; } = "";
 
+    /// <summary>The URL of this node's HTTP port; empty for none.</summary>
+    public string OwnUrl { get; set; } = "";
+
     /// <summary>Empty: this node has no <c>--availability-zone</c>.</summary>
     public string OwnZone { get; set; } = "";
 
@@ -43,7 +46,7 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
     /// <summary>Hears that a member announces another address.</summary>
     public Action? AnnouncedChanged { get; init; }
 
-    private Told Own => new(announced, OwnSentinel) { Priority = OwnPriority, Zone = OwnZone, Durability = OwnDurability };
+    private Told Own => new(announced, OwnSentinel) { Priority = OwnPriority, Zone = OwnZone, Durability = OwnDurability, Url = OwnUrl };
 
     /// <summary>Null: the member has no Sentinel port, or that is not known yet.</summary>
     public string? SentinelOf(ulong member) => _others.GetValueOrDefault(member)?.Sentinel is { Length: > 0 } address ? address : null;
@@ -61,6 +64,9 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
 
     /// <summary>Empty: that is not known.</summary>
     public string DurabilityOf(ulong member, NodeStatus status) => ToldBy(member, status).Durability;
+
+    /// <summary>Empty: the member has no HTTP port, or that is not known yet.</summary>
+    public string UrlOf(ulong member, NodeStatus status) => ToldBy(member, status).Url;
 
     /// <summary>A zone with several voters, without which the others are no majority; null: there is none.</summary>
     public string? FindCriticalZone(NodeStatus status)
@@ -159,14 +165,16 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
 
         public string Durability { get; init; } = "";
 
+        public string Url { get; init; } = "";
+
         public static Told Parse(string[] words)
         {
-            var told = new Told(words[1], words[2]) { Durability = words.ElementAtOrDefault(5) ?? "" };
+            var told = new Told(words[1], words[2]) { Durability = words.ElementAtOrDefault(5) ?? "", Url = words.ElementAtOrDefault(6) ?? "" };
             return words is [_, _, _, var number, var zone, ..] && int.TryParse(number, CultureInfo.InvariantCulture, out var priority)
                 ? told with { Priority = priority, Zone = Uri.UnescapeDataString(zone) }
                 : told;
         }
 
-        public string LineOf(ulong member) => $"{member} {Announced} {Sentinel} {Priority} {Uri.EscapeDataString(Zone)} {Durability}\n";
+        public string LineOf(ulong member) => $"{member} {Announced} {Sentinel} {Priority} {Uri.EscapeDataString(Zone)} {Durability} {Url}\n";
     }
 }

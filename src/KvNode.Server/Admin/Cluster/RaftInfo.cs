@@ -97,6 +97,10 @@ internal static class RaftInfo
         {
             var zone = InfoFields.InList(members.ZoneOf(member.Id, status));
             to.Add($"raft_place{number}", $"id={MemberCommands.IdOf(member.Id)},priority={members.PriorityOf(member.Id, status)},zone={zone}");
+            if (members.UrlOf(member.Id, status) is { Length: > 0 } url)
+            {
+                to.Add($"raft_http{number}", $"id={MemberCommands.IdOf(member.Id)},url={InfoFields.InList(url)}");
+            }
         }
     }
 

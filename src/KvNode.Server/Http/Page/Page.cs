@@ -9,8 +9,9 @@ internal static class Page
     // The files become one script, in this order. The last one starts the page.
     private static readonly string[] ScriptFiles =
     [
-        "commands.js", "elements.js", "rights.js", "links.js", "views.js", "source.js", "members.js", "shards.js", "node.js", "events.js", "charts.js", "indexes.js",
-        "feeds.js", "json.js", "series.js", "values.js", "deletion.js", "keys.js", "words.js", "replies.js", "console.js", "watch.js",
+        "commands.js", "elements.js", "update.js", "pages.js", "rights.js", "links.js", "views.js", "source.js", "members.js", "shards.js", "node.js", "events.js",
+        "charts.js", "indexes.js", "feeds.js", "download.js", "tables.js", "json.js", "series.js", "values.js", "deletion.js", "keys.js", "words.js", "replies.js",
+        "console.js", "watch.js",
     ];
 
     private static readonly string Script = "\"use strict\";\n" + string.Join('\n', ScriptFiles.Select(Read));
@@ -29,8 +30,19 @@ internal static class Page
     public static bool IsAskedFor(HttpRequest request) =>
         request.Method == "GET" && request.Path == "/" && request.Headers.Accept.ToString().Contains("text/html", StringComparison.Ordinal);
 
+    /// <summary>A person has clicked a link to the page, for example in the page of another member, which is another site to the browser.</summary>
+    /// <remarks>The request runs no command, and the page only reads until the person asks for more. No script can set these headers.</remarks>
+    public static bool IsOpenedByClick(HttpRequest request) =>
+        IsAskedFor(request) && request.Headers["Sec-Fetch-Dest"] == "document" && request.Headers["Sec-Fetch-User"] == "?1";
+
     public static Task AnswerAsync(HttpResponse response)
     {
+        if (IsOpenedByClick(response.HttpContext.Request))
+        {
+            // The site with the link must not keep a handle of the window, by which it could change the page's address.
+            response.Headers["Cross-Origin-Opener-Policy"] = "same-origin";
+        }
+
         response.Headers.ContentSecurityPolicy = Policy;
         response.Headers.XContentTypeOptions = "nosniff";
         response.Headers["Referrer-Policy"] = "no-referrer";

@@ -16,14 +16,14 @@ function addSeconds(timeline) {
 }
 
 function showLoad() {
-    element("rate").textContent = seconds.length > 0 ? `${seconds.at(-1).rate.toLocaleString("en")} now` : "measuring …";
+    update(element("rate"), seconds.length > 0 ? `${seconds.at(-1).rate.toLocaleString("en")} now` : "measuring …");
     draw("rate-chart", linearAxis(Math.max(...seconds.map(second => second.rate))), { first: second => second.rate });
     for (const kind of ["writes", "reads"]) {
         const busy = seconds.map(second => second[kind]).filter(figures => figures.number > 0);
         const newest = seconds.slice(-3).findLast(second => second[kind].number > 0)?.[kind];
         const line = name => second => second[kind].number > 0 ? second[kind][name] : null;
         for (const name of ["p50", "p99"]) {
-            element(`${kind}-${name}`).textContent = `${name} ${newest ? duration(newest[name]) : "–"}`;
+            update(element(`${kind}-${name}`), `${name} ${newest ? duration(newest[name]) : "–"}`);
         }
         draw(`${kind}-chart`, logAxis(busy.map(each => each.p50), busy.map(each => each.p99)), { second: line("p99"), first: line("p50") });
         showStages(kind, busy);
@@ -34,7 +34,7 @@ function showStages(kind, busy) {
     const sum = figure => busy.reduce((all, each) => all + each.number * figure(each), 0);
     const means = STAGES.map((_, i) => sum(each => each.stages[i]) / sum(() => 1));
     const whole = means.reduce((all, mean) => all + mean);
-    element(`${kind}-stages`).replaceChildren(...busy.length === 0 ? [make("p", `No ${kind} in this time.`)] : [
+    update(element(`${kind}-stages`), ...busy.length === 0 ? [make("p", `No ${kind} in this time.`)] : [
         make("div", `The mean of ${duration(whole)}, by stage:`),
         bar(STAGES.map((name, i) => [name, means[i] / whole])),
         make("div", STAGES.map((name, i) => make("span", `${name} ${duration(means[i])}`, { className: `key ${name}` })), { className: "keys" })]);
@@ -77,7 +77,7 @@ function draw(id, axis, lines) {
         const isJoined = i > 0 && value(seconds[i - 1]) !== null && second.at - seconds[i - 1].at < PATIENCE_MS;
         return value(second) === null ? "" : `${isJoined ? "L" : "M"}${x(second.at)} ${y(value(second))}${isJoined ? "" : "m-1 0h2"}`;
     }).join("");
-    element(id).replaceChildren(
+    update(element(id),
         ...axis.ticks.flatMap(tick => [
             shape("line", { x1: left, x2: right, y1: y(tick), y2: y(tick) }),
             shape("text", { x: left - 6, y: y(tick), dy: ".35em", "text-anchor": "end" }, axis.label(tick))]),

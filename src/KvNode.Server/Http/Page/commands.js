@@ -59,9 +59,16 @@ const post = (path, body, options) =>
     fetch(location.origin + location.pathname + path, { method: "POST", body, ...options, headers: { ...THIS_SHARD, ...options.headers } });
 
 async function errorOf(response) {
-    const message = (await response.json().catch(() => ({}))).error ?? `the node answers ${response.status}`;
-    return Object.assign(new Error(message), { isForbidden: response.headers.has("KvNode-Forbidden") });
+    const { error } = await response.json().catch(() => ({}));
+
+    // A node that has no memory for a reply gives no reason.
+    const mayBeTooLong = response.status === 503 && error === undefined;
+    const message = error ?? `the node answers ${response.status}${mayBeTooLong ? ", perhaps because it has no memory for so long a reply" : ""}`;
+    return Object.assign(new Error(message), { isForbidden: response.headers.has("KvNode-Forbidden"), mayBeTooLong });
 }
+
+// An integer has 64 bits, and a Number would round one above 2^53.
+const keepExact = (_, value, context) => typeof value === "number" && !Number.isSafeInteger(value) ? BigInt(context.source) : value;
 
 async function postJson(route, commands, headers = {}) {
     const body = JSON.stringify(commands.map(words => words.map(toBase64)));
@@ -69,7 +76,7 @@ async function postJson(route, commands, headers = {}) {
     if (!response.ok) {
         throw await errorOf(response);
     }
-    return response.json();
+    return JSON.parse(await response.text(), keepExact);
 }
 
 async function postPipeline(commands, headers) {
@@ -78,7 +85,10 @@ async function postPipeline(commands, headers) {
 }
 
 // Runs commands on keys, at the shards that the person has chosen.
-const runIn = (database, ...commands) => runInDatabase(database, commands, reachesAllShards() ? ALL_SHARDS : {});
+const runIn = (database, ...commands) => runAt({ ...place, database }, ...commands);
+
+// The same for a place that the person may have left by now.
+const runAt = (at, ...commands) => runInDatabase(at.database, commands, reachesAllShards(at) ? ALL_SHARDS : {});
 
 // The page's pipelines run in the default database, which is "" here. In another one each command is a request in Webdis's form.
 function runInDatabase(database, commands, headers) {
@@ -145,6 +155,15 @@ function fromLatin1(text) {
     return octets;
 }
 
+// Null if the bytes are not UTF-8.
+function utf8Of(octets) {
+    try {
+        return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(octets);
+    } catch {
+        return null;
+    }
+}
+
 // Bytes that are not UTF-8 are shown with escapes, and so are invisible control characters.
 function decode(reply) {
     if (Array.isArray(reply)) {
@@ -153,12 +172,8 @@ function decode(reply) {
     if (!(reply instanceof Uint8Array)) {
         return reply;
     }
-    try {
-        const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(reply);
-        return text.replace(/[\0-\x08\v\f\x0e-\x1f]/g, control => `\\x${hex(control.charCodeAt(0))}`);
-    } catch {
-        return Array.from(reply, octet => octet >= 32 && octet < 127 ? String.fromCharCode(octet) : `\\x${hex(octet)}`).join("");
-    }
+    return utf8Of(reply)?.replace(/[\0-\x08\v\f\x0e-\x1f]/g, control => `\\x${hex(control.charCodeAt(0))}`)
+        ?? Array.from(reply, octet => octet >= 32 && octet < 127 ? String.fromCharCode(octet) : `\\x${hex(octet)}`).join("");
 }
 
 const pairs = items => items.flatMap((item, i) => i % 2 === 0 ? [[item, items[i + 1]]] : []);

@@ -143,7 +143,15 @@ function enter(line, target, text) {
     if (transcript.childElementCount > ENTRIES_MAX) {
         transcript.firstChild.remove();
     }
-    lastCommand = lastCommand.then(() => runLine(line, entry, target, text)).then(showLastEntry, reportError);
+    lastCommand = lastCommand.then(() => runLine(line, entry, target, text)).then(endLine, reportError);
+}
+
+// The person may have gone to the keys while the command was under way.
+function endLine() {
+    showLastEntry();
+    if (place.view === "keys") {
+        updateKeys(true);
+    }
 }
 
 function remember(line) {

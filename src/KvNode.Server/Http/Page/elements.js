@@ -8,7 +8,10 @@ function make(tag, content = "", properties = {}) {
     return made;
 }
 
-const count = (number, one, many = one + "s") => `${Number(number).toLocaleString("en")} ${Number(number) === 1 ? one : many}`;
+// INFO has its numbers as texts, and they may be too large for a Number.
+const exact = number => (/^\d+$/.test(number) ? BigInt(number) : Number(number)).toLocaleString("en");
+
+const count = (number, one, many = one + "s") => `${exact(number)} ${Number(number) === 1 ? one : many}`;
 
 function bytes(number) {
     const units = ["B", "KB", "MB", "GB", "TB"];
@@ -20,13 +23,15 @@ function bytes(number) {
 }
 
 // A larger unit begins at two, because "1 hour" would stand for up to 119 minutes.
-function span(ms) {
+function span(number) {
+    const ms = Number(number);
     const units = [["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000], ["second", 1000]];
     const [name, length] = units.find(([name, length]) => ms >= (name === "second" ? length : 2 * length)) ?? ["ms", 1];
     return name === "ms" ? `${Math.round(ms)} ms` : count(Math.floor(ms / length), name);
 }
 
-function duration(microseconds) {
+function duration(length) {
+    const microseconds = Number(length);
     const [number, unit] = microseconds < 995 ? [microseconds, "µs"] : microseconds < 995_000 ? [microseconds / 1e3, "ms"] : [microseconds / 1e6, "s"];
     return `${Number(number).toLocaleString("en", { maximumSignificantDigits: number < 100 ? 2 : 3 })}\u00a0${unit}`;
 }
@@ -34,7 +39,7 @@ function duration(microseconds) {
 // An address moves to the next line as a whole. Only a host that is longer than a line breaks, and never the port.
 function address(text) {
     const colon = Math.max(0, text.lastIndexOf(":"));
-    return make("span", [text.slice(0, colon), make("span", text.slice(colon), { className: "port" })], { className: "address" });
+    return make("span", [text.slice(0, colon), make("span", text.slice(colon), { className: "port" })], { className: "address", identity: text });
 }
 
 const withAddresses = text => text.split(/(\S+:\d+\b[.,?]?)/).map((part, i) => i % 2 === 1 ? address(part) : part);
@@ -70,31 +75,12 @@ const shorten = (text, length = 100) => text.length > length ? `${text.slice(0, 
 const soft = text => make("span", text, { className: "soft" });
 const code = text => make("span", shorten(text), { className: "mono" });
 const keysAt = prefix => prefix === "" ? "all keys" : code(`${prefix}*`);
-const nameOf = key => decode(key) || "(empty)";
-
-// The generator adds a page at each step, and yields only if another one follows.
-async function showPages(panel, subject, pages, more = "More") {
-    try {
-        const { done } = await pages.next();
-        if (!done) {
-            panel.append(oneTimeButton(more, () => showPages(panel, subject, pages, more)));
-        }
-    } catch (failure) {
-        panel.append(problem(subject, failure));
-    }
-}
+const cell = (content, className = "") => make("td", content, { className });
 
 const oneTimeButton = (label, action) => make("button", label, { className: "more", onclick: event => {
     event.currentTarget.remove();
     action();
 } });
-
-// Each request fills a panel of its own, so a late reply cannot get into the panel of a newer one.
-function newPanel(parent, content = "") {
-    const panel = make("div", content);
-    parent.replaceChildren(panel);
-    return panel;
-}
 
 function ask(text, yes) {
     const question = element("question");

@@ -53,10 +53,10 @@ function showEvents(info, members) {
     const events = readLines(info, "event");
     element("no-events").hidden = events.length > 0;
     element("more-events").hidden = events.length <= EVENTS_SHOWN;
-    element("events").replaceChildren(...events.map((event, i) => make("tr", [
+    update(element("events"), ...events.map((event, i) => make("tr", [
         make("td", withAddresses(eventText(event, members)), { className: eventClass(event) }),
         make("td", ago(info, event.unix_ms), { className: "number soft", title: new Date(Number(event.unix_ms)).toLocaleString() })],
-        { hidden: i >= EVENTS_SHOWN && !showsAllEvents })));
+        { identity: `${event.unix_ms} ${event.kind} ${event.addr}`, hidden: i >= EVENTS_SHOWN && !showsAllEvents })));
 }
 
 element("more-events").addEventListener("click", event => {

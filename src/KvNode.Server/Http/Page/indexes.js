@@ -48,14 +48,15 @@ function showMoreIndexes() {
 function showIndexes(lines, footer) {
     element("indexes-section").hidden = lines.length === 0 && !footer;
     element("indexes").parentElement.hidden = lines.length === 0;
-    element("indexes").replaceChildren(...lines);
-    element("indexes-footer").replaceChildren(footer);
+    update(element("indexes"), ...lines);
+    update(element("indexes-footer"), footer);
 }
 
 function indexRow(name, index, keys) {
-    const title = make("td", shorten(nameOf(name)), { className: "mono" });
+    const title = make("td", shortName(name), { className: "mono" });
+    const identity = nameOf(name);
     if (index instanceof Error) {
-        return make("tr", [title, make("td", problem("this index", index), { colSpan: 4 })]);
+        return make("tr", [title, make("td", problem("this index", index), { colSpan: 4 })], { identity });
     }
     const { key_type: type, prefixes, filter } = fieldsOf(index.index_definition);
     const fields = index.attributes.map(fieldsOf).map(field => [code(field.attribute), soft(`\u00a0${field.type.toLowerCase()}`)]);
@@ -64,7 +65,7 @@ function indexRow(name, index, keys) {
         make("td", index.indexing ? "building" : "ready", { className: index.indexing ? "warn" : "" }),
         make("td", [documentsOf(index, keys), failuresOf(index)]),
         make("td", [soft(type === "JSON" ? "JSON at " : "hashes at "), ...firstFew(prefixes.map(keysAt)), filter ? make("div", [soft("if "), code(filter)]) : ""]),
-        make("td", firstFew(fields))]);
+        make("td", firstFew(fields))], { identity });
 }
 
 function firstFew(names) {

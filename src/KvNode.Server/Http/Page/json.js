@@ -4,7 +4,7 @@
 const JSON_BYTES_UNASKED = 1024 * 1024;
 
 // Each path has pages of its own, so this generator has a single step.
-async function* jsonPages(panel, read, size) {
+async function* jsonPages(panel, read, size, fileName) {
     const path = make("input", "", { placeholder: "A path, such as $.items[0:10]", ariaLabel: "JSON path", autocomplete: "off", spellcheck: false });
     const result = make("div");
     function show(text) {
@@ -12,6 +12,7 @@ async function* jsonPages(panel, read, size) {
         return showPages(part, "this value", pathPages(part, read, text));
     }
 
+    panel.append(size <= TEXT_BYTES ? "" : downloadButton(`${fileName}.json`, async () => [orGone(await read("JSON.GET", "."))]));
     panel.append(make("form", [path, make("button", "Select")], { className: "line", onsubmit: event => {
         event.preventDefault();
         show(path.value.trim() || ".");

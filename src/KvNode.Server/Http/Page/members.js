@@ -1,11 +1,12 @@
 // The members of this cluster, and the actions that change them.
 
 function readMembers(info) {
-    const details = [...readLines(info, "raft_probe"), ...readLines(info, "raft_place")];
+    const details = [...readLines(info, "raft_probe"), ...readLines(info, "raft_place"), ...readLines(info, "raft_http")];
     const members = readLines(info, "raft_member").map(member => Object.assign(member, ...details.filter(each => each.id === member.id)));
     return members.sort((first, second) => first.addr.localeCompare(second.addr, "en", { numeric: true }));
 }
 
+const isMember = (info, members) => members.some(member => member.id === info.raft_node_id);
 const isSilent = member => member.answers === "0" || member.role === "unreachable";
 
 // The worst state wins, so each branch that can be "bad" comes before those that only warn.
@@ -17,7 +18,9 @@ function showState(info, members) {
     const silence = silent.length === 0 ? "" : `${silent.map(member => member.addr).join(" and ")} ${silent.length === 1 ? "does" : "do"} not answer.`;
     const silentElsewhere = readLines(info, "shard").filter(shard => shard.id !== info.shard_id).reduce((sum, shard) => sum + (shard.members - shard.reachable), 0);
     const failedShards = info.shards_failed > 0 ? `${info.shards_failed} of ${info.shards} shards ${info.shards_failed === "1" ? "serves" : "serve"} no keys. ` : "";
-    if (!info.raft_leader && isShard) {
+    if (members.length > 0 && !isMember(info, members)) {
+        [kind, text] = ["warn", "This node is not a member: it is joining the cluster, or leaving it."];
+    } else if (!info.raft_leader && isShard) {
         [kind, text] = ["bad", `${failedShards}This shard has no leader: its keys cannot be written, and only old values can be read. ${silence}`];
     } else if (!info.raft_leader) {
         [kind, text] = ["bad", `No leader: nothing can be written, and only old values can be read. ${silence}`];
@@ -44,7 +47,7 @@ function showState(info, members) {
         text = `This is ${info.shards === "1" ? "the only shard" : `one of ${info.shards} shards`}. ${text}`;
     }
     element("state").className = kind;
-    element("state").replaceChildren(...withAddresses(text));
+    update(element("state"), ...withAddresses(text));
 }
 
 function contactOf(info, member) {
@@ -72,27 +75,58 @@ function diskOf(member) {
     return make("td", make("div", parts, { className: `gauge ${isNearlyFull ? "bad" : "first"}`, title: `The bar shows how much of the space that the node can have is in use. The whole disk has ${bytes(size)}.` }));
 }
 
+// The same view at another member. The address comes from that member, so it is checked like any other text.
+function pageLink(member, text) {
+    return /^https?:\/\//.test(member.url) ? make("a", text, { href: `${member.url}${location.pathname}${linkTo(place)}` }) : "";
+}
+
+// Links to the pages of the other members, with a text before them.
+function otherPages(info, members, text) {
+    const links = members.filter(member => member.id !== info.raft_node_id).map(member => pageLink(member, address(member.addr))).filter(link => link);
+    return links.length === 0 ? [] : [text, ...links.flatMap(link => [", ", link]).slice(1), "."];
+}
+
+// A node that is silent or removed cannot tell the present roles, and takes no commands for the cluster.
+function showOldMembers(info, members, reason, ownState) {
+    element("add").hidden = true;
+    update(element("members-age"), note(true, `This table is old: ${reason}`, "warn"));
+    update(element("zone-note"));
+    update(element("members"), ...members.map(member => {
+        const isOwn = member.id === info.raft_node_id;
+        return make("tr", [
+            addressOf(member),
+            cell(member.role === "unreachable" ? "not known" : `was ${roleOf(member)}`, "soft"),
+            isOwn ? cell(phrases("this node", ownState), "bad") : cell("not known", "soft"),
+            diskOf(member),
+            cell(make("div", isOwn ? "" : pageLink(member, "Open its page") || soft("no HTTP port"), { className: "actions" }))], { identity: member.id });
+    }));
+}
+
+const addressOf = member => cell([address(member.addr), member.zone ? make("div", `zone ${member.zone}`, { className: "soft note" }) : ""], "mono");
+const roleOf = member => member.role === "leader" ? "leader" : member.voter === "1" ? "follower" : "learner";
+
 function showMembers(info, members) {
     element("add").hidden = !may.add;
-    element("zone-note").replaceChildren(note(info.raft_critical_zone, `The loss of zone ${info.raft_critical_zone} would cost the quorum.`, "warn"));
-    element("members").replaceChildren(...members.map(member => {
+    update(element("members-age"));
+    update(element("zone-note"), note(info.raft_critical_zone, `The loss of zone ${info.raft_critical_zone} would cost the quorum.`, "warn"));
+    update(element("members"), ...members.map(member => {
         const isFollower = member.role !== "leader";
         const actions = make("div", [], { className: "actions" });
         if (may.transfer && isFollower && member.voter === "1" && !isSilent(member)) {
-            actions.append(make("button", "Make leader", { onclick: () => act(
+            actions.append(make("button", "Make leader", { identity: "transfer", onclick: () => act(
                 `Make ${member.addr} the leader? Writes wait for a moment.`, "Make leader", `${member.addr} leads now.`, ["RAFT", "TRANSFER", member.id]) }));
         }
         if (may.remove && members.length > 1) {
-            actions.append(make("button", "Remove", { onclick: () => act(
+            actions.append(make("button", "Remove", { identity: "remove", onclick: () => act(
                 `Remove ${member.addr} from the cluster? It keeps its files, but gets no more writes.`, "Remove", `${member.addr} is no member any more.`,
                 ["RAFT", "SERVER", "REMOVE", member.id]) }));
         }
         return make("tr", [
-            make("td", [address(member.addr), member.zone ? make("div", `zone ${member.zone}`, { className: "soft note" }) : ""], { className: "mono" }),
-            make("td", member.role === "leader" ? "leader" : member.voter === "1" ? "follower" : "learner"),
+            addressOf(member),
+            cell(roleOf(member)),
             contactOf(info, member),
             diskOf(member),
-            make("td", actions)]);
+            make("td", actions)], { identity: member.id });
     }));
 }
 

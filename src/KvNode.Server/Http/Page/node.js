@@ -49,16 +49,16 @@ function showFacts(info, members) {
         ["Version", `${info.kvnode_version}, speaks Redis ${info.redis_version}`],
         ["Running for", span(info.uptime_in_seconds * 1000)],
         ["Keys", keys.reduce((sum, each) => sum + each, 0).toLocaleString("en")],
-        ["Clients", Number(info.connected_clients).toLocaleString("en")],
+        ["Clients", exact(info.connected_clients)],
         ["Memory", bytes(info.used_memory_rss)],
         ["On disk", `${bytes(info.store_file_bytes)} of data, ${bytes(info.raft_log_bytes)} of log`],
         ...backupFacts(info, members),
         ...scrubFacts(info, members),
         ...certificateFacts(info),
         ["A sync takes", `${duration(info.raft_log_sync_usec_avg)} on average, ${duration(info.raft_log_sync_usec_max)} at most`],
-        ["Log", `term ${info.raft_term}, entry ${Number(info.raft_applied_index).toLocaleString("en")}`],
+        ["Log", `term ${info.raft_term}, entry ${exact(info.raft_applied_index)}`],
     ];
-    element("facts").replaceChildren(...facts.flatMap(([name, value, className = ""]) => [make("dt", name), make("dd", value, { className })]));
+    update(element("facts"), ...facts.flatMap(([name, value, className = ""]) => [make("dt", name, { identity: name }), make("dd", value, { className, identity: name })]));
 }
 
 // The last word of a slow commit names its cause.
@@ -72,9 +72,9 @@ function showSlow(info, reply) {
     const entries = reply instanceof Error ? [] : reply;
     // The command that ends the name is noted without it.
     const others = entries.filter(([, , , words, , name]) => name !== OWN_NAME && words.join(" ") !== "CLIENT SETNAME ").slice(0, SLOW_SHOWN);
-    element("no-slow").replaceChildren(problem("the slow commands", reply) || note(others.length === 0, "None.", "soft"));
-    element("slow").replaceChildren(...others.map(([, second, microseconds, words]) => make("tr", [
+    update(element("no-slow"), problem("the slow commands", reply) || note(others.length === 0, "None.", "soft"));
+    update(element("slow"), ...others.map(([id, second, microseconds, words]) => make("tr", [
         make("td", slowCommand(words), { className: "mono" }),
         make("td", duration(microseconds), { className: "number" }),
-        make("td", ago(info, second * 1000), { className: "number soft narrow-hidden" })])));
+        make("td", ago(info, second * 1000), { className: "number soft narrow-hidden" })], { identity: id })));
 }

@@ -7,6 +7,9 @@ const REPORTS = /^(INFO|LOLWUT|CLIENT (LIST|INFO)|CLUSTER (NODES|INFO)|LATENCY (
 async function* replyPages(panel, command, reply) {
     const block = panel.appendChild(make("pre", "", { className: reply instanceof Error ? "bad" : "" }));
     const isReport = reply instanceof Uint8Array && REPORTS.test(command);
+    if (reply instanceof Uint8Array && reply.length > TEXT_BYTES) {
+        panel.append(downloadButton("reply", () => [reply]));
+    }
     let text = "";
     for (const piece of isReport ? Array.from(partsOf(reply), decode) : replyPieces(reply, "")) {
         if (text.length >= TEXT_BYTES) {

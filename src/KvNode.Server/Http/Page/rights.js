@@ -26,7 +26,7 @@ async function lookAtRights() {
     const reply = await postJson("permissions", Object.values(NEEDED));
     may = Object.fromEntries(Object.keys(NEEDED).map((name, i) => [name, reply.allowed[i]]));
     isShard = reply.is_shard;
-    element("user").textContent = reply.user === "default" ? "" : `User ${shorten(reply.user, 40)}`;
+    update(element("user"), reply.user === "default" ? "" : `User ${shorten(reply.user, 40)}`);
 }
 
 const mayRun = async (...command) => (await postJson("permissions", [command])).allowed[0];
@@ -35,5 +35,5 @@ const mayRun = async (...command) => (await postJson("permissions", [command])).
 function showLackingRights() {
     const parts = { info: "members and events", load: "load", slow: "slow commands", ...isShard ? { shards: "shards" } : { indexes: "indexes" } };
     const lacking = Object.keys(parts).filter(name => !may[name]).map(name => `${parts[name]} (${NEEDED[name].slice(0, 2).join(" ")})`);
-    element("lacking").replaceChildren(note(lacking.length > 0, `You may not see: ${lacking.join(", ")}.`, "soft"));
+    update(element("lacking"), note(lacking.length > 0, `You may not see: ${lacking.join(", ")}.`, "soft"));
 }

@@ -10,6 +10,21 @@ function noteDatabases(info) {
     showSource();
 }
 
+// Only the anchor shard has further databases, and INFO at a data port tells of one shard. The node may wait for a silent shard, so the page does not.
+let isAskingDatabases = false;
+
+async function lookAtAnchorDatabases(info) {
+    if (!info.anchor_shard || info.anchor_shard === info.shard_id || place.view === "cluster" || isAskingDatabases) {
+        return;
+    }
+    isAskingDatabases = true;
+    const [text] = await runNamed([["INFO", "keyspace"]], ALL_SHARDS).then(decode, failure => [failure]);
+    isAskingDatabases = false;
+    if (typeof text === "string") {
+        noteDatabases(readInfo(text));
+    }
+}
+
 // The choice of a database appears when one other than 0 has keys.
 function showSource() {
     const choice = element("database");
@@ -24,7 +39,7 @@ function showSource() {
     choice.hidden = place.database === "" && !(may.select && [...knownDatabases].some(number => number !== "0"));
     Object.assign(element("shard"), { value: place.isOwnShard ? "this" : "all", hidden: !isShard });
     element("source").hidden = place.view === "cluster";
-    element("prompt").textContent = promptText();
+    update(element("prompt"), promptText());
 }
 
 function promptText({ database, isOwnShard } = place) {

@@ -1,18 +1,17 @@
 // The value of one key, page by page.
 
-const PAGE_ITEMS = 50;
 const TEXT_BYTES = 16384;
 
-// Each type has the command for its size, and a generator for showPages. That gets a panel, a function that runs a command on the key, and the size.
+// Each type has the command for its size, and a generator for showPages. That gets a panel, a function that runs a command on the key, the size, and a name for a file.
 const types = {
     string: { size: ["STRLEN"], unit: "byte", pages: stringPages },
     list: { size: ["LLEN"], unit: "element", pages: tablePages(readList, "numbered") },
-    set: { size: ["SCARD"], unit: "member", pages: tablePages(scanned("SSCAN", members => members.map(member => [member]))) },
-    hash: { size: ["HLEN"], unit: "field", pages: tablePages(scanned("HSCAN", pairs)) },
+    set: { size: ["SCARD"], unit: "member", pages: tablePages(readSet) },
+    hash: { size: ["HLEN"], unit: "field", pages: tablePages(readHash) },
     zset: { size: ["ZCARD"], unit: "member", pages: tablePages(readSortedSet) },
     stream: { size: ["XLEN"], unit: "entry", many: "entries", pages: tablePages(readStream) },
     "ReJSON-RL": { name: "JSON", size: ["JSON.DEBUG", "MEMORY"], unit: "byte", pages: jsonPages },
-    "MBbloom--": { name: "Bloom filter", size: ["BF.CARD"], unit: "item", pages: tablePages(async read => ({ rows: pairs(await read("BF.INFO")).map(factRow), next: null })) },
+    "MBbloom--": { name: "Bloom filter", size: ["BF.CARD"], unit: "item", pages: tablePages(readBloomFacts) },
     "TSDB-TYPE": { name: "time series", size: ["TS.INFO"], sizeOf: facts => facts[1], unit: "sample", pages: seriesPages },
 };
 
@@ -23,7 +22,7 @@ async function showValue(database, key) {
         element("value").replaceChildren(note(may.list || may.scan, "Choose a key to see its value.", "soft"));
         return;
     }
-    const panel = newPanel(element("value"), make("h3", shorten(nameOf(key), 1000)));
+    const panel = newPanel(element("value"), make("h3", shortName(key, 1000)));
     await showPages(panel, "this value", valuePages(panel, database, key));
 
     // In a narrow window the value is below the list.
@@ -54,7 +53,7 @@ async function* valuePages(panel, database, key) {
     panel.append(make("p", summary));
     homeOf(database, key).then(home => summary.append(home && `, ${home}`));
     const read = async (command, ...words) => orThrow((await runIn(database, [command, key, ...words.map(String)]))[0]);
-    yield* type.pages(panel, read, size);
+    yield* type.pages(panel, read, size, shortName(key));
 }
 
 // At most TEXT_BYTES, and no part of a character.
@@ -73,10 +72,12 @@ function addText(block, text) {
     block.scrollTop = seen;
 }
 
-async function* stringPages(panel, read) {
+async function* stringPages(panel, read, size, fileName) {
+    // A user who may not learn the size gets the button for every string.
+    panel.append(size <= TEXT_BYTES ? "" : downloadButton(fileName, () => wholeString(read)));
     const block = panel.appendChild(make("pre"));
     for (let from = 0; ;) {
-        const octets = await read("GETRANGE", from, from + TEXT_BYTES);
+        const octets = yield* persist(() => read("GETRANGE", from, from + TEXT_BYTES));
         const part = firstPart(octets);
         addText(block, decode(part));
         if (part.length === octets.length) {
@@ -85,61 +86,4 @@ async function* stringPages(panel, read) {
         from += part.length;
         yield;
     }
-}
-
-// readPage gives the rows at a position, and the next position, or null behind the last row.
-function tablePages(readPage, className = "") {
-    return async function* (panel, read) {
-        const body = make("tbody");
-        panel.append(make("table", body, { className }));
-        for (let position; ;) {
-            const { rows, next } = await readPage(read, position);
-            body.append(...rows.map(cells => make("tr", cells.map(cell => make("td", [cell].flat().flatMap(cellPart), { className: "mono" })))));
-            if (next === null) {
-                return;
-            }
-            position = next;
-            yield;
-        }
-    };
-}
-
-// The layout of megabytes would freeze the browser.
-function cellPart(part) {
-    if (!(part instanceof Uint8Array) || part.length <= TEXT_BYTES) {
-        return decode(part);
-    }
-    const first = firstPart(part);
-    const rest = part.subarray(first.length);
-    return [decode(first), make("button", `More (${bytes(rest.length)} left)`, {
-        className: "more note", onclick: event => event.currentTarget.replaceWith(...[cellPart(rest)].flat()) })];
-}
-
-// A range asks for one more row than it shows.
-const pageOf = (rows, next) => ({ rows: rows.slice(0, PAGE_ITEMS), next: rows.length > PAGE_ITEMS ? next : null });
-
-async function readList(read, from = 0) {
-    const elements = await read("LRANGE", from, from + PAGE_ITEMS);
-    return pageOf(elements.map((each, i) => [from + i, each]), from + PAGE_ITEMS);
-}
-
-async function readSortedSet(read, from = 0) {
-    const members = pairs(await read("ZRANGE", from, from + PAGE_ITEMS, "WITHSCORES"));
-    return pageOf(members.map(([member, score]) => [score, member]), from + PAGE_ITEMS);
-}
-
-async function readStream(read, from = "-") {
-    const entries = await read("XRANGE", from, "+", "COUNT", PAGE_ITEMS + 1);
-    const rows = entries.map(([id, fields]) => [id, pairs(fields).flatMap(([name, value]) => [name, ": ", value, "\n"])]);
-    return pageOf(rows, decode(entries.at(-1)?.[0]));
-}
-
-const factRow = ([name, value]) => [name, value ?? "none"];
-
-function scanned(command, rowsOf) {
-    return async (read, cursor = "0") => {
-        const [reply, items] = await read(command, cursor, "COUNT", PAGE_ITEMS);
-        const next = decode(reply);
-        return { rows: rowsOf(items), next: next === "0" ? null : next };
-    };
 }

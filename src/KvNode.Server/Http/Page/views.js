@@ -35,7 +35,7 @@ function showPlace(next) {
     const isFirst = place.view === "";
     place = next;
     document.body.dataset.view = place.view;
-    document.title = [place.view === "keys" && place.key !== null && shorten(nameOf(place.key)), VIEWS[place.view], "KvNode"].filter(part => part).join(" · ");
+    document.title = [place.view === "keys" && place.key !== null && shortName(place.key), VIEWS[place.view], "KvNode"].filter(part => part).join(" · ");
     Object.keys(VIEWS).forEach(view => element(`${view}-view`).hidden = view !== place.view);
     showTabs();
     showSource();

@@ -3,6 +3,9 @@
 const LOOK_MS = 2000;
 const PATIENCE_MS = 5000;
 
+// The last INFO that this node gave as a member, and when. The page shows it when the node can tell nothing newer.
+let lastSeen = null;
+
 async function look() {
     // The request to a frozen node does not fail. It only waits.
     const patience = setTimeout(showSilence, PATIENCE_MS, `no reply for ${span(PATIENCE_MS)}`);
@@ -43,7 +46,7 @@ async function lookAtNode(isClusterView) {
     showSlow(info, slow ?? []);
     element("load-section").hidden = timeline === undefined;
     element("charts").hidden = timeline instanceof Error;
-    element("no-load").replaceChildren(problem("the load", timeline));
+    update(element("no-load"), problem("the load", timeline));
     if (Array.isArray(timeline)) {
         addSeconds(timeline);
         askedAt = now;
@@ -62,21 +65,42 @@ function showInfo(info, hasInfo) {
     showShardNotes(info);
     showFeeds(info);
     noteDatabases(info);
+    lookAtAnchorDatabases(info);
+    document.body.classList.remove("silent");
     if (!hasInfo) {
         element("state").className = "";
-        element("state").textContent = "The node answers.";
+        update(element("state"), "The node answers.");
         return;
     }
     const members = readMembers(info);
-    showState(info, members);
-    showMembers(info, members);
+
+    // A node leaves its own list of members some seconds before it learns that the removal is final.
+    const hasLeft = !isMember(info, members) && lastSeen?.info.raft_node_id === info.raft_node_id;
+    if (info.raft_removed === "1" || hasLeft) {
+        showRemoval(lastSeen ?? { info, members });
+    } else {
+        lastSeen = isMember(info, members) ? { info, members, time: new Date() } : null;
+        showState(info, members);
+        showMembers(info, members);
+    }
     showFacts(info, members);
     showEvents(info, members);
 }
 
+function showRemoval({ info, members }) {
+    element("state").className = "warn";
+    update(element("state"), "This node was removed from the cluster, which goes on without it.", ...otherPages(info, members, " Open the page of "));
+    showOldMembers(info, members, "a removed node hears nothing more from the cluster.", "removed");
+}
+
 function showSilence(reason) {
+    const { info, members = [], time } = lastSeen ?? {};
+    document.body.classList.add("silent");
     element("state").className = "bad";
-    element("state").textContent = `The node does not answer: ${reason}`;
+    update(element("state"), `The node does not answer: ${reason}.`, ...otherPages(info, members, " Open the page of "));
+    if (lastSeen) {
+        showOldMembers(info, members, `it is from ${time.toLocaleString("sv")}, and so are the figures around it.`, "does not answer");
+    }
 }
 
 async function watch() {

@@ -29,13 +29,28 @@ const unescapeWord = text => text.split(/(\\x[\da-fA-F]{2}|\\.)/su).flatMap((par
 });
 
 // The text between double quotes that gives these bytes again. Unlike redis-cli, it leaves UTF-8 readable.
-function escapeWord(octets) {
-    try {
-        const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(octets);
-        return text.replace(/["\\\p{Cc}\p{Cf}]/gu, letter => Array.from(toBytes(letter), escapeByte).join(""));
-    } catch {
-        return Array.from(octets, escapeByte).join("");
+function escapeWord(octets, escaped = /["\\\p{Cc}\p{Cf}]/gu) {
+    return utf8Of(octets)?.replace(escaped, letter => Array.from(toBytes(letter), escapeByte).join("")) ?? Array.from(octets, escapeByte).join("");
+}
+
+// Letters that look like a space or like nothing.
+const UNSEEN = /[[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}]--[ ]]/v;
+const ESCAPED_IN_NAME = new RegExp(`["\\\\]|${UNSEEN.source}`, "gv");
+
+// The name of a key, a field or a member. Different names must look different, so one that could pass for another gets the console's quotes.
+function nameOf(octets) {
+    const text = utf8Of(octets);
+    if (text !== null && text !== text.normalize()) {
+        return `"${Array.from(octets, escapeByte).join("")}"`;
     }
+    const isPlain = text !== null && !/^$|^[ "]| $| {2}/.test(text) && !UNSEEN.test(text);
+    return isPlain ? text : `"${escapeWord(octets, ESCAPED_IN_NAME)}"`;
+}
+
+// Long names often differ only at their ends.
+function shortName(octets, length = 100) {
+    const name = nameOf(octets);
+    return name.length > length ? `${name.slice(0, length / 2)} … ${name.slice(-length / 2)}`.toWellFormed() : name;
 }
 
 function escapeByte(octet) {
