@@ -247,3 +247,24 @@ tests:
         eval_time: 400m
         exp_samples:
           - { labels: '{alertname="KvNodeBackupIsMissing", instance="ill"}', value: 1 }
+
+  # Each node has 5000 free on the fourth day. "ill" loses 1200 a day, and "well" 960. The log of "sawtooth" takes and frees 4400 twice a day.
+  # "import" has loaded much within four hours, "compaction" has needed space twice, and the disk of "enlarged" has just grown.
+  - interval: 5m
+    input_series:
+      - { series: 'kvnode_disk_free_bytes{instance="ill"}', values: 9800-4.1667x1152 }
+      - { series: 'kvnode_disk_free_bytes{instance="well"}', values: 8840-3.3333x1152 }
+      - { series: 'kvnode_disk_free_bytes{instance="sawtooth"}', values: 9400-30.77x143 9400-30.77x143 9400-30.77x143 9400-30.77x143 9400-30.77x143 9400-30.77x143 9400-30.77x143 9400-30.77x143 9400 }
+      - { series: 'kvnode_disk_free_bytes{instance="ill-sawtooth"}', values: 10400-8.39x143 9800-8.39x143 9200-8.39x143 8600-8.39x143 8000-8.39x143 7400-8.39x143 6800-8.39x143 6200-8.39x143 5600 }
+      - { series: 'kvnode_disk_free_bytes{instance="import"}', values: 53000x830 53000-1000x47 5000x274 }
+      - { series: 'kvnode_disk_free_bytes{instance="compaction"}', values: 5000x700 1000x5 5000x300 1000x5 5000x140 }
+      - { series: 'kvnode_disk_free_bytes{instance="enlarged"}', values: 9800-4.1667x1149 50000x2 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 4d
+        exp_samples:
+          - { labels: '{alertname="KvNodeDiskWillFill", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeDiskWillFill", instance="ill-sawtooth"}', value: 1 }
+      - expr: count by (instance) (count_over_time(ALERTS{alertstate="firing", instance=~"well|sawtooth|import|compaction"}[4d]))
+        eval_time: 4d
+        exp_samples: []
