@@ -33,6 +33,9 @@ public sealed class LogToolTests : IDisposable
         Assert.Matches($"User carol at 127.0.0.1:[0-9]+ ran FLUSHALL: log entry {flush[0]}\n", node.LogWith("ran FLUSHALL"));
         Assert.Equal(["carol 3 INCR \"n\"", "carol 3 FLUSHALL", "default 0 INCR \"n\""], List("--key", "n*").Select(Rest));
         Assert.Equal("default 0 SET \"a\\tb\\n\" (+1)", Rest(Assert.Single(List("--command", "SET"))));
+        Assert.Equal(["carol 3 INCR \"n\""], List("--user", "carol", "--command", "INCR").Select(Rest));
+        Assert.Equal(2, List("--user", "carol", "--user", "default", "--command", "INCR").Length);
+        Assert.Empty(List("--user", "Carol"));
         Assert.Contains(List("--since", flush[1]), line => line[0] == flush[0]);
         Assert.Contains(List("--until", flush[1]), line => line[0] == flush[0]);
         Assert.Contains(List("--since", "2020-01-01T00:00:00Z"), line => line[0] == flush[0]);
@@ -43,6 +46,19 @@ public sealed class LogToolTests : IDisposable
         Assert.Contains("default 0 SET \"a\\tb\\n\" \"private value\"", all);
         Assert.Contains("default 0 ACL SETUSER (+5)", all);
         Assert.DoesNotContain(all, static line => line.Contains("pass-of", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void ItSaysThatAScriptMayHaveChangedAKeyWithoutDeclaringIt()
+    {
+        using var node = NodeProcess.Start(Data);
+        using var client = node.Connect();
+        Assert.Equal("+OK", client.Text("SET", "other", "1"));
+        Assert.DoesNotContain("undeclared", Tool.RunOk(Repository.NodeBinary, ["log", Data, "--key", "hidden"]).Errors, StringComparison.Ordinal);
+        Assert.Equal("+OK", client.Text("EVAL", "return redis.call('SET', 'hidden', 1)", "0"));
+        var run = Tool.RunOk(Repository.NodeBinary, ["log", Data, "--key", "hidden"]);
+        Assert.Equal("", run.Text);
+        Assert.Contains("declare no such key: 1. --key cannot see a script's undeclared keys", run.Errors, StringComparison.Ordinal);
     }
 
     [Fact]

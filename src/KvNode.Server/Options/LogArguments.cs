@@ -14,7 +14,10 @@ internal sealed class LogArguments
     private readonly Option<string> _since = ToolCommand.Flag("--since", "TIME", "Lists entries from this time on, such as 2026-12-25T10:00:00Z.");
     private readonly Option<string> _until = ToolCommand.Flag("--until", "TIME", "Lists entries up to this time.");
     private readonly Option<string[]> _commands = new("--command") { HelpName = "NAME,...", Description = "Lists only these commands." };
-    private readonly Option<string> _key = ToolCommand.Flag("--key", "PATTERN", "Lists only commands that name such a key, and each FLUSHALL, FLUSHDB, SWAPDB and PDEL.");
+    private readonly Option<string> _key = ToolCommand.Flag(
+        "--key", "PATTERN", "Lists only commands that name such a key, and each FLUSHALL, FLUSHDB, SWAPDB and PDEL. It cannot see a script's undeclared keys.");
+
+    private readonly Option<string[]> _users = new("--user") { HelpName = "NAME", Description = "Lists only the commands of this user. Repeat it for several users." };
     private readonly Option<bool> _values = ToolCommand.Switch("--values", "Shows the values too, but never the arguments of admin commands.");
     private readonly FlagTable _flags;
 
@@ -24,7 +27,7 @@ internal sealed class LogArguments
         Command = new ToolCommand("log", "List the writes in an archive or in a node's directory.")
         {
             Arguments = { _from },
-            Options = { _history, _since, _until, _commands, _key, _values, flags.BackupKey, flags.BackupAddressing },
+            Options = { _history, _since, _until, _commands, _key, _users, _values, flags.BackupKey, flags.BackupAddressing },
             Inherited = [flags.Config],
             Details = "Use it to find the index for kvnode restore --before-entry. See docs/reference/backup.md.",
             Examples = ["log s3://backups/kvnode --command FLUSHALL,DEL --since 2026-12-25T10:00:00Z", "log /var/lib/kvnode --key user:42 --values"],
@@ -59,6 +62,7 @@ internal sealed class LogArguments
             UntilMs = untilMs,
             Commands = commands,
             Key = result.GetValue(_key),
+            Users = Array.ConvertAll(result.GetValue(_users) ?? [], ByteText.Encode),
             ShowsValues = result.GetValue(_values),
         };
         return new Invocation.ListLog(query);

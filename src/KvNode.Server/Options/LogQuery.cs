@@ -24,5 +24,8 @@ internal sealed record LogQuery(string From)
     /// <summary>A pattern as for KEYS; null for all.</summary>
     public string? Key { get; init; }
 
+    /// <summary>Names with one character for each byte; empty for all.</summary>
+    public string[] Users { get; init; } = [];
+
     public bool ShowsValues { get; init; }
 }

@@ -28,6 +28,9 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
     /// <summary>The listed commands whose batch repeats postponed writes.</summary>
     public long InRepeatingBatches { get; private set; }
 
+    /// <summary>The scripts and functions that only <c>--key</c> has left out. They may have changed such a key without declaring it.</summary>
+    public long SkippedScripts { get; private set; }
+
     /// <exception cref="InvalidDataException">The payload is malformed.</exception>
     public void Write(ulong index, long timeMs, ReadOnlySpan<byte> payload)
     {
@@ -58,14 +61,15 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
             }
 
             var user = users?.ElementAtOrDefault(command).Name ?? RunAsCommands.UserOf(row, args) ?? UnknownUser;
+            user = user.Length == 0 ? NodeUser : user;
             row = RunAsCommands.SentBy(row, ref args);
-            if (verdicts.ElementAtOrDefault(command) != ReserveVerdicts.Refused && IsWanted(row, args))
+            if (verdicts.ElementAtOrDefault(command) != ReserveVerdicts.Refused && IsOfWantedUser(user) && IsWanted(row, args))
             {
                 Count++;
                 InRepeatingBatches += header.RepeatsWrites ? 1 : 0;
                 ClientWrites += row.IsOfNodes || row.Flags.HasFlag(CommandFlags.ReadOnly) ? 0 : 1;
                 lines.Raw(Encoding.ASCII.GetBytes($"{index}\t{Moment.Text(timeMs)}\t"));
-                Monitors.Quote(lines, Encoding.Latin1.GetBytes(user.Length == 0 ? NodeUser : user));
+                Monitors.Quote(lines, Encoding.Latin1.GetBytes(user));
                 lines.Raw(Encoding.ASCII.GetBytes($"\t{database}\t{row.Name.Replace('|', ' ')}"));
                 WriteArguments(row, args);
                 lines.Raw("\n"u8);
@@ -75,6 +79,8 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
 
     /// <summary>These reach keys that they do not name, so each can be the answer to the question who changed a key.</summary>
     private static bool ChangesAnyKey(CommandSpec row) => row.Name is "FLUSHALL" or "FLUSHDB" or "SWAPDB" or "PDEL";
+
+    private bool IsOfWantedUser(string user) => query.Users.Length == 0 || query.Users.Contains(user, StringComparer.Ordinal);
 
     private bool IsWanted(CommandSpec row, CommandArgs args)
     {
@@ -96,6 +102,7 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
             }
         }
 
+        SkippedScripts += row is WriteCommand { RunsScript: true } ? 1 : 0;
         return false;
     }
 

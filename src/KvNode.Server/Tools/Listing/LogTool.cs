@@ -61,6 +61,12 @@ internal sealed class LogTool : IDisposable
             {
                 Note($"up to {_lines.InRepeatingBatches} of these lines repeat a write that an earlier entry has postponed. Only its last entry can have run it");
             }
+
+            if (_lines.SkippedScripts > 0)
+            {
+                Note($"scripts and functions that declare no such key: {_lines.SkippedScripts}. --key cannot see a script's undeclared keys; "
+                    + "--command EVAL,EVALSHA,FCALL without --key lists all scripts");
+            }
         }
         catch (OperationCanceledException) when (ToolOutput.HasLostReader())
         {
