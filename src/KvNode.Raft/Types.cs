@@ -32,6 +32,9 @@ public readonly record struct CommittedEntry(
 {
     /// <summary>The number of the payload among those that share the entry, from 0.</summary>
     public int Part { get; init; }
+
+    /// <summary>The id of the node that has proposed the payload; 0: there is no payload.</summary>
+    public ulong Origin { get; init; }
 }
 
 /// <summary>How a proposal ended.</summary>

@@ -45,6 +45,21 @@ internal static class Limits
     /// <summary>SLOWLOG takes one such batch a second for each cause. Of quicker ones, which a busy disk has all the time, it takes one a minute.</summary>
     public const int VerySlowBatchMilliseconds = 100;
 
+    /// <summary>With more users, the metrics leave out those without any load. Prometheus would store six series of zeros for each of them.</summary>
+    public const int UsersWithIdleMetricsMax = 256;
+
+    /// <summary>The load of so many users fits into one answer of a member.</summary>
+    public const int UsersPerAnswerMax = 512;
+
+    /// <summary>Redis never has EXEC in SLOWLOG. So a quicker transaction is not there as a whole, however low the threshold is.</summary>
+    public static TimeSpan SlowTransactionMin => TimeSpan.FromMilliseconds(1);
+
+    /// <summary>A timed call of a fast command stands for the untimed ones in its user's load. A call that took longer than this stands only for itself.</summary>
+    public static TimeSpan SampledCallMax => TimeSpan.FromMicroseconds(500);
+
+    /// <summary>So long a report at the balancer port waits for another shard. That shard may wait two seconds for one of its members.</summary>
+    public static TimeSpan ShardReportPatience => TimeSpan.FromSeconds(3);
+
     /// <summary>The longest name of a channel; patterns of PSUBSCRIBE have at most <see cref="CommandLimits.PatternBytesMax"/>.</summary>
     public const int ChannelBytesMax = 1 * KiB;
 

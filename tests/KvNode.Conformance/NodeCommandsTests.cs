@@ -68,8 +68,9 @@ public sealed class NodeCommandsTests(NodeFixture fixture) : IClassFixture<NodeF
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "slowlog-log-slower-than", "0"));
         _ = client.Call(script, "return 1", "0");
 
-        // A slow commit may follow it.
-        Assert.Contains($"[\"{script}\", \"return 1\", \"0\"]", client.Call("SLOWLOG", "GET", "2").Items!.Select(static entry => entry[3].ToString()));
+        // A slow commit may follow it. On a slow machine the write gets a note with its user.
+        var entry = Assert.Single(client.Call("SLOWLOG", "GET", "2").Items!, entry => entry[3][0].Text == script && !entry.ToString().Contains("(slow ", StringComparison.Ordinal));
+        Assert.Equal([script, "return 1", "0"], entry[3].Texts().SkipLast(script == "EVAL" && entry[2].Integer >= 10_000 ? 1 : 0));
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "slowlog-log-slower-than", "10000"));
         Assert.Equal("+OK", client.Text("AUTH", "default", ""));
         Assert.Equal(":1", client.Text("ACL", "DELUSER", "guest"));

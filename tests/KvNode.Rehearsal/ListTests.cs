@@ -29,6 +29,9 @@ public sealed class ListTests : IDisposable
         _stage.Until("it votes", () => first.Ask("INFO", "raft").Split("voter=1").Length == 4);
         Assert.Equal(("+OK", "+OK"), (first.Ask("HOTKEYS", "START", "METRICS", "2", "CPU", "NET", "DURATION", "600"), machines[1].Ask("SET", "hot-key", "1")));
         Assert.Contains("hot-key", machines[2].Ask("HOTKEYS", "GET"), StringComparison.Ordinal);
+        Assert.Equal(":1", machines[1].Ask("EVAL", "for i = 1, 3e7 do end return 1", "0"));
+        _stage.Until("another member has the slow script", () => first.Ask("SLOWLOG", "GET", "128").Contains("(write of user default at node ", StringComparison.Ordinal));
+        Assert.StartsWith("connections=", first.Info("users", "user_default"), StringComparison.Ordinal);
         _stage.Until("there is a full backup", () => first.Info("persistence", "archive_last_backup_time") is not (null or "0"));
 
         Array.ForEach(machines, StopAndEmpty);

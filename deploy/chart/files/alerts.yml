@@ -155,6 +155,17 @@ groups:
         annotations:
           summary: "Less than a tenth of the disk of {{ $labels.instance }} is free."
 
+      # The Raft log, backups and compactions take space and give it back, so the rule compares the lowest free space of whole days.
+      # The disk must have filled at this pace on both of the last two days, because one large import is no trend.
+      - alert: KvNodeDiskWillFill
+        expr: >-
+          max_over_time(kvnode_disk_free_bytes[1h]) < 5 * (min_over_time(kvnode_disk_free_bytes[1d] offset 1d) - min_over_time(kvnode_disk_free_bytes[1d]))
+          and max_over_time(kvnode_disk_free_bytes[1h]) < 5 * (min_over_time(kvnode_disk_free_bytes[1d] offset 2d) - min_over_time(kvnode_disk_free_bytes[1d] offset 1d))
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "At the pace of the last two days, the disk of {{ $labels.instance }} is full within five days. MEMORY PREFIXES shows what takes the space."
+
       - alert: KvNodeRdbExportFails
         expr: kvnode_rdb_export_failed == 1
         for: 5m

@@ -48,6 +48,11 @@ internal sealed class ClientInfo : IErrorCounter
 
     public string User { get; set; } = "default";
 
+    public CommandSource Source => new(RemoteAddress, Name, User);
+
+    /// <summary>Null: it has no connection.</summary>
+    public ConnectionLoad? Load { get; set; }
+
     /// <summary>The client may write so much on the disk reserve, because it has taken jobs. The apply thread sets it; any thread reads.</summary>
     public long ReserveCreditBytes { get; set; }
 
@@ -189,7 +194,11 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>Must follow each change of a state that <see cref="ClientCounts"/> has. Any thread.</summary>
     public void Recount() => Tally?.Recount(this);
 
-    public void CountError(ReadOnlySpan<byte> text) => Stats?.Errors.Count(text);
+    public void CountError(ReadOnlySpan<byte> text)
+    {
+        Stats?.Errors.Count(text);
+        Load?.OfUser?.CountIfRefusal(text);
+    }
 
     /// <summary>Its line of CLIENT LIST without the line feed, as Redis 7.0 writes it. The library fields at its end are 7.2's.</summary>
     /// <param name="ids">By default it has the ids that the client itself sees.</param>

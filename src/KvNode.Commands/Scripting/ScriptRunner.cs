@@ -208,6 +208,10 @@ internal sealed class ScriptRunner : IFeature
         {
             writes?.UndoTo(host.Mark);
             channels?.UndoTo(messages);
+            if (writes is not null)
+            {
+                _state.HasRolledBack = true;
+            }
         }
         else if (writes is not null)
         {

@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Stats;
@@ -49,19 +50,22 @@ internal sealed class CommandLog
 
     /// <summary>Notes a command if it reaches the threshold.</summary>
     /// <param name="isSecret">Finds the passwords among the arguments; null: there are none.</param>
-    /// <param name="note">A last word behind the arguments, which says why the command took long.</param>
-    public void Offer(CommandArgs args, Func<CommandArgs, int, bool>? isSecret, long amount, string clientAddress, string clientName, byte[]? note = null)
+    /// <param name="note">See <see cref="Entry.With"/>.</param>
+    public void Offer(CommandArgs args, Func<CommandArgs, int, bool>? isSecret, long amount, in CommandSource source, byte[]? note = null)
     {
-        if (!Takes(Math.Max(amount, 0)))
+        if (Takes(Math.Max(amount, 0)))
         {
-            return;
+            var entry = Entry.Of(args, isSecret, amount, source);
+            Add(note is null ? entry : entry.With(note));
         }
+    }
 
-        var words = note is null ? CopyWords(args, isSecret) : [.. CopyWords(args, isSecret), note];
+    /// <summary>Gives the entry its id.</summary>
+    public void Add(Entry entry)
+    {
         lock (_lock)
         {
-            var time = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
-            _newestFirst.AddFirst(new Entry(++_lastId, time, amount, words, clientAddress, clientName));
+            _newestFirst.AddFirst(entry with { Id = ++_lastId });
             Shorten();
         }
     }
@@ -109,7 +113,45 @@ internal sealed class CommandLog
         return words;
     }
 
-    /// <param name="Time">Seconds since 1970.</param>
+    /// <param name="TimeMs">Since 1970.</param>
     /// <param name="Amount">Microseconds, or bytes.</param>
-    public sealed record Entry(long Id, long Time, long Amount, byte[][] Words, string Address, string Name);
+    public sealed record Entry(long Id, long TimeMs, long Amount, byte[][] Words, CommandSource Source)
+    {
+        private const int FieldsBeforeWords = 7;
+
+        /// <param name="isSecret">Finds the passwords among the arguments; null: there are none.</param>
+        public static Entry Of(CommandArgs args, Func<CommandArgs, int, bool>? isSecret, long amount, in CommandSource source) =>
+            new(Id: 0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), amount, CopyWords(args, isSecret), source);
+
+        public static Entry Decode(byte[] encoded)
+        {
+            var fields = CommandReader.Parse(encoded).CopyFrom(0);
+            var source = new CommandSource(Text(3), Text(4), Text(5), Text(6));
+            return new Entry(Number(0), Number(1), Number(2), fields[FieldsBeforeWords..], source);
+
+            long Number(int at) => BitConverter.ToInt64(fields[at]);
+            string Text(int at) => Encoding.UTF8.GetString(fields[at]);
+        }
+
+        /// <param name="note">A last word after the arguments, which says why the command took long, or who has sent it.</param>
+        public Entry With(byte[] note) => this with { Words = [.. Words, note] };
+
+        /// <summary>ON THE WIRE: an array of strings, with three little-endian numbers, the four texts of the source, and the words.</summary>
+        public byte[] Encode()
+        {
+            long[] numbers = [Id, TimeMs, Amount];
+            string[] texts = [Source.Address, Source.Name, Source.User, Source.Node];
+            return CommandArgs.Encode([.. numbers.Select(BitConverter.GetBytes), .. texts.Select(Encoding.UTF8.GetBytes), .. Words]);
+        }
+    }
+}
+
+/// <summary>The sender of a command in a <see cref="CommandLog"/>.</summary>
+/// <param name="Address">Of the client.</param>
+/// <param name="Name">Of its connection.</param>
+/// <param name="User">One character for each byte.</param>
+/// <param name="Node">The address of the member that has taken the command; empty: this one.</param>
+internal readonly record struct CommandSource(string Address, string Name, string User, string Node = "")
+{
+    public const string NoAddress = "?:0";
 }

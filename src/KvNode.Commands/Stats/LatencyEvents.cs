@@ -16,6 +16,19 @@ internal sealed class LatencyEvents
     /// <summary>A batch of SLOWLOG, whatever <see cref="MillisecondsMin"/> is. A slower one replaces it, and after ten minutes any.</summary>
     public SlowBatch? SlowestBatch { get; private set; }
 
+    /// <summary>The same for the writes of clients, at any member. It outlasts its entry in SLOWLOG, which the commands that have waited may push out.</summary>
+    public CommandLog.Entry? SlowestWrite { get; private set; }
+
+    public void OfferWrite(CommandLog.Entry write)
+    {
+        if (SlowestWrite is not { } known || write.Amount > known.Amount || write.TimeMs - known.TimeMs > 1000L * CommandLimits.TimelineSeconds)
+        {
+            SlowestWrite = write;
+        }
+    }
+
+    public void OfferCommand(bool isFast, TimeSpan time) => Offer(isFast ? LatencyEventNames.FastCommand : LatencyEventNames.Command, (long)time.TotalMilliseconds);
+
     public void Offer(SlowBatch batch)
     {
         if (SlowestBatch is not { } known || batch.Split.Total > known.Split.Total || (batch.Time - known.Time).TotalSeconds > CommandLimits.TimelineSeconds)
@@ -70,6 +83,7 @@ internal sealed class LatencyEvents
             {
                 _events.Clear();
                 SlowestBatch = null;
+                SlowestWrite = null;
             }
 
             foreach (var name in names)

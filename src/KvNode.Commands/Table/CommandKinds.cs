@@ -169,6 +169,9 @@ internal sealed class LocalCommand(
     /// <summary>Runs in its place at <c>--balancer-addr</c>, where the command concerns all members. Null for most.</summary>
     public AsyncHandler? RunAtBalancerPort { get; init; }
 
+    /// <summary>Says which calls need <see cref="RunAtBalancerPort"/>. Null: all do.</summary>
+    public Func<CommandArgs, bool>? ConcernsMembers { get; init; }
+
     /// <summary>Null for most. A row that has one is always deferred.</summary>
     public MemberRelay? Relay { get; init; }
 }

@@ -53,6 +53,7 @@ internal static class LoginCommands
         else if (outcome == LoginOutcome.TooManyClients)
         {
             _ = Interlocked.Increment(ref cx.Node.Stats.ConnectionsRejected);
+            cx.Node.Users.Find(name)?.Load.CountRefusal();
         }
 
         return outcome;

@@ -1,4 +1,5 @@
 using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
 
 namespace KvNode.Commands.Users;
 
@@ -23,6 +24,11 @@ internal sealed class User(string name, UserRights rights) : Caller(name)
 
     /// <summary>Its connections end.</summary>
     public bool IsDeleted { get; private set; }
+
+    /// <summary>Its connections at this node.</summary>
+    public int Clients => Volatile.Read(ref _clients);
+
+    public UserLoad Load { get; } = new();
 
     /// <summary>Counts a connection of this node, unless the user has all that its rule <c>maxclients=</c> allows.</summary>
     public bool TryAddClient()

@@ -42,7 +42,8 @@ internal static class InfoReport
 
     /// <summary>The sections asked for by name in any case, each once and in the fixed order; none asked for or <c>default</c> = those of every
     /// day, <c>all</c> and <c>everything</c> = all. Unknown names are ignored.</summary>
-    public static string Write(IFeatureHost node, ReadOnlySpan<string> wanted, bool isBalancerPort = false)
+    /// <param name="otherLoads">Null: the load by user is that of this node.</param>
+    public static string Write(IFeatureHost node, ReadOnlySpan<string> wanted, bool isBalancerPort = false, MemberLoads? otherLoads = null)
     {
         var ofPort = isBalancerPort ? AtBalancerPort : [];
         var elsewhere = isBalancerPort && node.IsClusterMode ? node.Stats.Front.KeysElsewhere : null;
@@ -53,8 +54,9 @@ internal static class InfoReport
         var keyspace = Section("Keyspace", (to, control) => NodeInfo.Keyspace(to, control, isExact, elsewhere));
         var ofOthers = elsewhere is null ? [] : node.Stats.Front.NamespacesElsewhere;
         InfoSection[] namespaces = node.Stats.Settings.HasNamespaces ? [Section("Namespaces", (to, control) => NamespaceReport.WriteInfo(to, control, ofOthers))] : [];
+        var users = Section(UserReport.Section, (to, control) => UserReport.WriteInfo(to, control, otherLoads)) with { IsDefault = false };
         var ofFeatures = node.State.Features.SelectMany(static feature => feature.InfoSections);
-        return Write(node, [.. BeforeFeatures, .. ofPort, .. ofFeatures, .. AfterFeatures, cluster, .. namespaces, keyspace], wanted);
+        return Write(node, [.. BeforeFeatures, .. ofPort, .. ofFeatures, .. AfterFeatures, users, cluster, .. namespaces, keyspace], wanted);
     }
 
     /// <summary>The same, out of these sections.</summary>

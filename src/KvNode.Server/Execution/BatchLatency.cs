@@ -144,9 +144,8 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
     {
         var sent = RunAsCommands.SentBy(command, ref args);
         var note = Encoding.ASCII.GetBytes($"({split.Describe(isWrite)})");
-        stats.SlowLog.Offer(
-            command is TransactionCommand ? CommandReader.Parse("*1\r\n$4\r\nEXEC\r\n"u8.ToArray()) : args,
-            sent.IsSecret, (long)split.Total.TotalMicroseconds, sink.Waiter?.RemoteAddress ?? "", sink.Waiter?.Name ?? "", note);
+        var source = sink.Waiter?.Source ?? new CommandSource(CommandSource.NoAddress, Name: "", User: "");
+        stats.SlowLog.Offer(command is TransactionCommand ? SlowWrites.Exec : args, sent.IsSecret, (long)split.Total.TotalMicroseconds, source, note);
     }
 
     private void Skip(ref ReadOnlySpan<byte> rest, ref ArgRange[] ranges)

@@ -121,9 +121,14 @@ internal sealed partial class Executor
 
             if (spec is WriteCommand)
             {
-                var errors = replies.Writer.Errors;
+                var (errors, began) = (replies.Writer.Errors, SlowWrites.Begin(spec, args));
                 refusal = TryWrite(EntryCheck.WriteOf(spec, args), args, (WriteView)view, replies, level, commands.ScriptBudget, budget);
                 hasRefused |= replies.Writer.Errors != errors;
+                if (began != 0)
+                {
+                    State.HasRolledBack |= refusal is not null;
+                    SlowWrites.EndInner(spec, args, began, view, replies);
+                }
             }
             else
             {

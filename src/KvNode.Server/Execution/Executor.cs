@@ -61,6 +61,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     public RightsRecheck Rights => field ??= new RightsRecheck(table, State.Users);
 
+    public SlowWrites SlowWrites => field ??= new SlowWrites(table, Stats, State, _users);
+
     /// <summary>Given to all commands.</summary>
     public ClusterState State { get; } = new(table);
 
@@ -100,7 +102,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         if (began != 0 || errors != reply.Errors)
         {
             var sent = RunAsCommands.SentBy(command, ref args);
-            Account(sent, args, sent == command || sent.Stats.IsTimed ? began : 0, reply, errors);
+            Account(sent, args, sent == command || sent.Stats.IsTimed ? began : 0, reply, errors, isInTimedStep: view is WriteView && SlowWrites.IsTiming);
         }
     }
 
@@ -134,20 +136,30 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <summary>Counts a call that was timed or failed. Any thread.</summary>
     /// <param name="began">Stopwatch's time before the call; 0: it was not timed.</param>
     /// <param name="errors">The reply's errors before the call.</param>
-    public void Account(CommandSpec command, CommandArgs args, long began, RespWriter reply, int errors)
+    /// <param name="isInTimedStep"><see cref="SlowWrites"/> counts the call for its user, and logs it if it is a write.</param>
+    public void Account(CommandSpec command, CommandArgs args, long began, RespWriter reply, int errors, bool isInTimedStep = false)
     {
         if (errors != reply.Errors && reply.Client is not null)
         {
             _ = Interlocked.Increment(ref command.Stats.Failed);
         }
 
-        if (began != 0)
+        if (began == 0)
         {
-            var time = command.Stats.AddTime(Stopwatch.GetTimestamp() - began, Stats.Settings.TracksLatency);
-            if (reply.Client is ClientInfo client)
-            {
-                NoteTime(command, args, time, client);
-            }
+            return;
+        }
+
+        var calls = command.Stats.UntimedMask + 1;
+        var time = command.Stats.AddTime(Stopwatch.GetTimestamp() - began, Stats.Settings.TracksLatency);
+        if (reply.Client is not ClientInfo client || (isInTimedStep && command is WriteCommand))
+        {
+            return;
+        }
+
+        NoteTime(command, args, time, client);
+        if (!isInTimedStep)
+        {
+            client.Load?.OfUser?.AddTime(time < Limits.SampledCallMax ? time * calls : time);
         }
     }
 
@@ -251,11 +263,10 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         if (!command.Flags.HasFlag(CommandFlags.SkipSlowLog))
         {
-            Stats.SlowLog.Offer(args, command.IsSecret, (long)time.TotalMicroseconds, client.RemoteAddress, client.Name);
+            Stats.SlowLog.Offer(args, command.IsSecret, (long)time.TotalMicroseconds, client.Source);
         }
 
-        Stats.Latency.Offer(
-            command.Flags.HasFlag(CommandFlags.Fast) ? LatencyEventNames.FastCommand : LatencyEventNames.Command, (long)time.TotalMilliseconds);
+        Stats.Latency.OfferCommand(command.Flags.HasFlag(CommandFlags.Fast), time);
     }
 
     /// <param name="view">The state for the reads.</param>
@@ -375,6 +386,9 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     private void ApplyStep(CommandSpec? spec, scoped CommandArgs args, ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
         var load = Load;
+        var following = rest;
+        var slowWrites = SlowWrites;
+        slowWrites.BeginStep(spec, args);
         _users.Advance();
         var refusal = Verdicts.TryBeginStep() ? Origins.Refusal : OutcomeError.OnReserve;
         if (_users.AreStale && spec is not null && !IsStillPermitted(spec, args, rest, replies, level))
@@ -412,6 +426,10 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
         _loadMax -= view.Meter.TakeCountLoad();
         Stats.Entries.NoteStep(Load - load);
+        if (slowWrites.IsTiming)
+        {
+            slowWrites.EndStep(spec!, args, following, view, replies);
+        }
     }
 
     private bool IsStillPermitted(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> rest, in Replies replies, int level) =>
@@ -448,6 +466,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         Load += Math.Max(view.Meter.Work, CommandLimits.BatchLoadMax);
         before.Undo(Stats);
         Credit.UndoStep();
+        State.HasRolledBack = SlowWrites.IsTiming;
     }
 
     /// <summary>Counts the command as failed.</summary>
@@ -519,7 +538,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         if (began != 0 || errors != reply.Errors)
         {
             var sent = RunAsCommands.SentBy(command, ref args);
-            Account(sent, args, sent.Stats.IsTimed ? began : 0, reply, errors);
+            Account(sent, args, sent.Stats.IsTimed ? began : 0, reply, errors, SlowWrites.IsTiming);
         }
     }
 

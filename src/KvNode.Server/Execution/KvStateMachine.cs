@@ -264,8 +264,10 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
             var messages = executor.Channels.Mark();
             var payload = batch is null ? AsApplied(entry.Id, entry.Part, entry.Payload) : entry.Payload;
             WatchReserve(payload.Span);
+            var isBeforeStart = entry.Id.Index <= LastBeforeStart.Index && entry.Id.Term <= LastBeforeStart.Term;
+            executor.SlowWrites.Origin = isBeforeStart ? 0 : entry.Origin;
             executor.Apply(payload.Span, batch, view, _discard, entry.Stamp);
-            if (entry.Id.Index <= LastBeforeStart.Index && entry.Id.Term <= LastBeforeStart.Term)
+            if (isBeforeStart)
             {
                 executor.Channels.UndoTo(messages);
                 executor.Origins.Messages?.Forget();

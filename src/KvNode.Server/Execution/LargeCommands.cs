@@ -25,8 +25,8 @@ internal static class LargeCommands
         var sent = RunAsCommands.SentBy(command, ref args);
         if (reply.Client is ClientInfo client && !sent.Flags.HasFlag(CommandFlags.SkipSlowLog))
         {
-            stats.LargeRequests.Offer(args, sent.IsSecret, args.Raw.Length, client.RemoteAddress, client.Name);
-            stats.LargeReplies.Offer(args, sent.IsSecret, replyBytes, client.RemoteAddress, client.Name);
+            stats.LargeRequests.Offer(args, sent.IsSecret, args.Raw.Length, client.Source);
+            stats.LargeReplies.Offer(args, sent.IsSecret, replyBytes, client.Source);
         }
     }
 }

@@ -30,6 +30,7 @@ internal sealed class Fronts : IFronts, IDisposable
         Routes = new ShardRoutes(services);
         Links = new ShardLinks(Routes, call, _silentBeatsMax, _stopping.Token);
         Calls = new ShardCalls(this);
+        services.Stats.Front.AskOtherShards = Calls.AskForReportsAsync;
         Outages = new ShardOutages(this, _stopping.Token);
         Users = new OtherUsers(this);
         Counts = new OtherCounts(this);

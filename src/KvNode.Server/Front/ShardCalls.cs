@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Commands.Stats;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Front;
@@ -56,4 +57,16 @@ internal sealed class ShardCalls(Fronts fronts)
     /// <inheritdoc cref="AskAsync"/>
     public Task<byte[]?[]> AskEachAsync(IEnumerable<ulong> shards, byte[] command, TimeSpan? timeout = null) =>
         Task.WhenAll(shards.Select(shard => AskAsync(shard, command, timeout)));
+
+    /// <inheritdoc cref="FrontStats.AskOtherShards"/>
+    public Task<ShardReport[]> AskForReportsAsync(string report, long count)
+    {
+        var command = ChannelWords.Encode(ChannelWords.Report, ChannelWords.Of(report), ChannelWords.Of((ulong)count));
+        return Task.WhenAll(fronts.Routes.Others.Select(async shard =>
+        {
+            var reply = shard.IsFailed ? null : await ExchangeAsync(shard.Id, command, Limits.ShardReportPatience, isProbe: false);
+            var words = reply is [(byte)'*', ..] ? ChannelWords.StringsIn(reply) : null;
+            return new ShardReport(fronts.Routes.NameOf(shard.Id), shard.Members.Length, words, IsOlder: reply.AsSpan().StartsWith("-ERR unknown command"u8));
+        }));
+    }
 }

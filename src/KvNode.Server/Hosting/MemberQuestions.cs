@@ -66,6 +66,7 @@ internal static class MemberQuestions
             new(StartupWatch.Question, _ => startup.Answer()),
             new(LineSurvey.Question, argument => lines?.Answer(argument) ?? []),
             new(MemberClients.Question, argument => MemberClients.Answer(control(), argument)),
+            new(MemberLoads.Question, argument => MemberLoads.Answer(control(), argument)),
             new(PauseState.Question, argument => control()?.ClusterPause?.Answer(argument) ?? []),
             new(StepAnswer.VoteQuestion, scrub.Ranges.AnswerVote),
             new(StoreSource.Question, repair.AnswerSource),

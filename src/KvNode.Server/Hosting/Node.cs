@@ -147,6 +147,7 @@ internal abstract class Node(NodeParts parts) : IAsyncDisposable
         }
 
         Parts.Machine.LastBeforeStart = Parts.Engine.Status.LastLog;
+        Parts.Executor.SlowWrites.FindAddress = id => Parts.Engine.Status.Members.FirstOrDefault(member => member.Id == id).Address;
         Parts.Executor.Cursors.Node = Parts.Engine.Status.NodeId;
     }
 

@@ -38,6 +38,7 @@ internal static class Metrics
         }
 
         WriteClients(text, node);
+        UserReport.WriteMetrics(text, node);
         LatencyMetrics.WriteRequests(text, node.Stats);
         if (includesProcess)
         {

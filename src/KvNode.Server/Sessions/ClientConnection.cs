@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.IO.Pipelines;
 using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol;
@@ -59,6 +60,7 @@ internal sealed class ClientConnection : IDisposable
         Info.End = Stop;
         Info.SendPublisherAway = SendPublisherAway;
         Info.Ended = _ended.Token;
+        Info.Load = new ConnectionLoad(() => new Traffic(Info.Commands, ParsedBytes, Output.TotalBytes));
     }
 
     public ClientInfo Info { get; }
@@ -164,6 +166,7 @@ internal sealed class ClientConnection : IDisposable
 
     public void Dispose()
     {
+        Info.Load?.PassOn();
         ReleaseReplyRoom();
         _dismissalTimer?.Dispose();
         _slowRead?.Release();

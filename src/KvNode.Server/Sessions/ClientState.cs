@@ -509,6 +509,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
         _connection.Parser.IsOfStranger = !IsLoggedIn;
         Info.User = User.Name;
+        Info.Load?.MoveTo(IsLoggedIn ? user.Load : null);
     }
 
     private void BarIfForbidden()

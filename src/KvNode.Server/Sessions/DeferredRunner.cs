@@ -106,7 +106,7 @@ internal sealed class DeferredRunner(
             WarmIfSlow(command);
             StreamIfLong(command);
             if (command.Spec is LocalCommand { IsAfterWrites: false, Relay: null, Routing: { CatchesUp: null, IsRepeatable: false, EndsWaits: false } } local
-                && !invoker.AsksMembers(local))
+                && !invoker.AsksMembers(local, command.Args))
             {
                 invoker.RunLocal(local, command.Args, reply);
             }
@@ -259,6 +259,12 @@ internal sealed class DeferredRunner(
         if (!await reader.TryPassBarrierAsync(reader.Level, command, reply))
         {
             return;
+        }
+
+        if (command.IsSlow)
+        {
+            // Most calls of the command may be so fast that only some are timed. SLOWLOG and the user's load must not miss this one.
+            command.Spec.Stats.LookCloser();
         }
 
         if (command.IsStreamed || command.Spec is not ReadCommand read)

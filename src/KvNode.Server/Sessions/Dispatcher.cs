@@ -197,7 +197,7 @@ internal static class Dispatcher
             Route.Script => PassWrites.RunScript(ref pass, spec, args),
             Route.ReadForm => DispatchByRoute(ref pass, PassWrites.ReadRowOf(ref pass, spec), CommandReader.Parse(ReadForm.Rename(spec, args))),
             Route.Read => PassReads.Read(ref pass, (ReadCommand)spec, args),
-            Route.Local when pass.Session.Invoker.AsksMembers(spec) => pass.Defer(spec, args),
+            Route.Local when pass.Session.Invoker.AsksMembers(spec, args) => pass.Defer(spec, args),
             Route.Local => RunLocal(ref pass, (LocalCommand)spec, args),
             Route.Alone when PassSubscribes.CanRun(ref pass, spec) => PassSubscribes.Run(ref pass, (LocalCommand)spec, args),
             Route.Alone when spec is WriteCommand { Wait.IsOfPop: true } => PassPops.Run(ref pass, spec, args),

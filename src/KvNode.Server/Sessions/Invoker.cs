@@ -18,7 +18,8 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     private bool HasLeader => services.Engine.Status.LeaderId != 0;
 
     /// <summary>The command waits for other nodes, so it needs <see cref="RunLocalAsync"/>.</summary>
-    public bool AsksMembers(CommandSpec command) => client.Info.IsAtBalancerPort && command is LocalCommand { RunAtBalancerPort: not null };
+    public bool AsksMembers(CommandSpec command, CommandArgs args) =>
+        client.Info.IsAtBalancerPort && command is LocalCommand { RunAtBalancerPort: not null } local && local.ConcernsMembers?.Invoke(args) != false;
 
     public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
     {
@@ -46,7 +47,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     /// <summary>The same outside of a pass, on another thread if it may take long.</summary>
     public async ValueTask RunLocalAsync(PendingCommand command, RespWriter reply)
     {
-        if (AsksMembers(command.Spec) || ((LocalCommand)command.Spec).Relay?.IsNeeded(services.Node, client.Info, command.Args) == true)
+        if (AsksMembers(command.Spec, command.Args) || ((LocalCommand)command.Spec).Relay?.IsNeeded(services.Node, client.Info, command.Args) == true)
         {
             _ = command.Spec.Stats.Calls.Add();
             await RunAsync(command, reply);

@@ -44,6 +44,9 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
     /// <summary>Bytes answered and not yet handed to the socket since the client fell behind.</summary>
     public long UnsentBytes { get; private set; }
 
+    /// <summary>All bytes for the client since its connection began. Any thread reads it.</summary>
+    public long TotalBytes { get; private set; }
+
     /// <summary>All bytes in memory that count for the client's limit.</summary>
     public long KeptBytes => UnsentBytes + _heldBytes + (_spooled?.MemoryBytes ?? 0);
 
@@ -74,6 +77,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
             }
 
             _ = stats.NetOutputBytes.Add(part.Length);
+            TotalBytes += part.Length;
             (_spooled ??= new SpooledOutput()).Add(part);
             if (!_flushing)
             {
@@ -189,6 +193,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
             }
 
             _ = stats.NetOutputBytes.Add(bytes.Length);
+            TotalBytes += bytes.Length;
             _ = stats.NetWrites.Add();
             if (_spooled is not null)
             {

@@ -140,6 +140,6 @@ public sealed class DiagnosticsTests
         var args = new CommandArgs(raw, ranges);
         _ = CommandTable.Default.TryFindRow(args, out var command);
         var client = new FakeClient().Info;
-        log.Offer(args, command!.IsSecret, microseconds, client.RemoteAddress, client.Name);
+        log.Offer(args, command!.IsSecret, microseconds, client.Source);
     }
 }

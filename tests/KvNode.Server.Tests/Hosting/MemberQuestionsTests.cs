@@ -53,6 +53,7 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
         new(UsersNote.Question, "copy of users", "1.5.0", 8, 8),
         new(StoreSource.Question, "store source", "1.5.0", 8, 8),
         new(StepAnswer.VoteQuestion, "scrub vote", "1.5.0", 8, 8),
+        new(MemberLoads.Question, "load by user", "1.6.0", 8, 8),
     ];
 
     private readonly TempDirectory _directory = new("questions");

@@ -101,7 +101,7 @@ public sealed class RequestLatencyTests
         var entry = Assert.Single(stats.SlowLog.Newest(10), static each => Wire.Text(each.Words[^1]).StartsWith("(slow ", StringComparison.Ordinal));
         Assert.Equal(shown, string.Join(' ', entry.Words[..^1].Select(static word => Wire.Text(word))));
         Assert.Matches(@"^\(slow (commit|read), cause [a-z-]+: queue [\d.]+ ms, log-sync 0.0 ms, majority [\d.]+ ms, apply [\d.]+ ms\)$", Wire.Text(entry.Words[^1]));
-        Assert.Equal("c", entry.Address);
+        Assert.Equal("c", entry.Source.Address);
         Assert.True(entry.Amount >= Wait.TotalMicroseconds);
         Assert.True(stats.Latency.SlowestBatch!.Split.Queue >= Wait);
     }

@@ -155,7 +155,7 @@ public sealed class SupervisionTests : IAsyncLifetime
         var entries = _services.Stats.SlowLog.Newest(100);
         foreach (var name in (string[])["SET", "GET", "KEYS", "EVAL", "CONFIG"])
         {
-            Assert.Contains(entries, entry => Wire.Text(entry.Words[0]) == name && entry.Name == "me" && entry.Address.StartsWith("127.0.0.1:", StringComparison.Ordinal));
+            Assert.Contains(entries, entry => Wire.Text(entry.Words[0]) == name && entry.Source.Name == "me" && entry.Source.Address.StartsWith("127.0.0.1:", StringComparison.Ordinal));
         }
     }
 

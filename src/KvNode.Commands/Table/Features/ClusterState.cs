@@ -75,6 +75,9 @@ internal sealed class ClusterState
     /// <summary>The smallest member had no memory for one of these commands, or it has met damage. The cluster must not go on without its effect.</summary>
     public bool ReplayLacksWrite { get; set; }
 
+    /// <summary>A budget or a lack of space has undone the present write. Only the slow log reads it, so it changes no result.</summary>
+    public bool HasRolledBack { get; set; }
+
     /// <summary>At cluster level 1, a primary that trims so many entries of a stream at once makes the cluster copy all again. Only
     /// tests change it.</summary>
     public long Level1ReplayTrimMax { get; set; } = 4_000_000;

@@ -401,7 +401,7 @@ internal sealed class ApplyStage
             {
                 if (_state.TryExecute(part, entry.Id.Index))
                 {
-                    _items.Add(new CommittedEntry(entry.Id, EntryKind.Normal, part.Payload, TakeOwn(part, entry.Id, stamp), stamp) { Part = number });
+                    _items.Add(new CommittedEntry(entry.Id, EntryKind.Normal, part.Payload, TakeOwn(part, entry.Id, stamp), stamp) { Part = number, Origin = part.Origin });
                 }
             }
         }

@@ -8,6 +8,8 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Server.Admin;
 
 /// <summary>SLOWLOG and COMMANDLOG: commands that took long on this node, or had a large request or reply.</summary>
+/// <remarks>A client of the balancer port takes all shards for one server. So SLOWLOG there also covers one member of each other shard, which has all
+/// slow writes of that shard.</remarks>
 internal static class CommandLogCommands
 {
     private const CommandFlags Anytime = CommandFlags.Admin | CommandFlags.Loading | CommandFlags.Stale;
@@ -20,20 +22,24 @@ internal static class CommandLogCommands
             Since = "2.2.12",
             Subcommands =
             [
-                new LocalCommand("SLOWLOG|GET", -2, Anytime, "server", "Returns the newest slow commands; -1 returns all.", GetSlow)
+                new LocalCommand("SLOWLOG|GET", -2, Anytime, "server", "Returns the newest slow commands; -1 returns all. WITHUSER adds their nodes and users.",
+                    static (ref cx) => GetSlow(cx.Control, cx.Args, cx.Reply))
                 {
-                    Syntax = "[count]",
+                    Syntax = "[count] [WITHUSER]",
+                    RunAtBalancerPort = GetSlowOfAllShardsAsync,
                     Complexity = "O(N) where N is the number of entries returned",
                     Tips = ["request_policy:all_nodes", "nondeterministic_output"],
                 },
                 new LocalCommand("SLOWLOG|LEN", 2, Anytime, "server", "Returns the number of slow commands that are remembered.",
                     (ref LocalContext cx) => cx.Reply.Integer(cx.Node.Stats.SlowLog.Length))
                 {
+                    RunAtBalancerPort = CountSlowOfAllShardsAsync,
                     Tips = ["request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"],
                 },
                 new LocalCommand("SLOWLOG|RESET", 2, Anytime, "server", "Forgets the slow commands.", static (ref cx) => Reset(ref cx, cx.Node.Stats.SlowLog))
                 {
                     Complexity = "O(N) where N is the number of entries in the slowlog",
+                    RunAtBalancerPort = ResetSlowOfAllShardsAsync,
                     Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
                 },
                 CommandHelp.Row("SLOWLOG", "server", "6.2.0"),
@@ -55,6 +61,14 @@ internal static class CommandLogCommands
     ];
 
     private delegate void LogHandler(ref LocalContext cx, CommandLog log);
+
+    /// <summary>Gives the entries of this node's clients its address.</summary>
+    public static CommandLog.Entry[] WithNodes(INodeControl node, CommandLog.Entry[] entries)
+    {
+        var status = node.Status;
+        var own = status.Members.FirstOrDefault(member => member.Id == status.NodeId).Address ?? CommandSource.NoAddress;
+        return Array.ConvertAll(entries, entry => entry.Source.Node.Length > 0 ? entry : entry with { Source = entry.Source with { Node = own } });
+    }
 
     /// <summary>The row of a subcommand whose last argument names a log.</summary>
     private static LocalCommand OfKind(string name, int arity, string operands, string summary, LogHandler run, params string[] tips) =>
@@ -82,37 +96,109 @@ internal static class CommandLogCommands
         run(ref cx, log);
     }
 
-    private static void GetSlow(ref LocalContext cx)
+    private static void GetSlow(INodeControl node, CommandArgs args, RespWriter reply)
     {
-        if (cx.Args.Count > 3)
+        if (ReadSlowQuery(args, reply) is var (count, withUser))
         {
-            RespError.WrongSubcommandArity(cx.Reply, "SLOWLOG"u8, cx.Args[1]);
+            Write(reply, WithNodes(node, node.Stats.SlowLog.Newest(count)), withUser);
+        }
+    }
+
+    private static async ValueTask GetSlowOfAllShardsAsync(AsyncContext cx)
+    {
+        if (ReadSlowQuery(CommandReader.Parse(CommandArgs.Encode(cx.Args)), cx.Reply) is not var (count, withUser))
+        {
             return;
         }
 
-        Get(ref cx, cx.Node.Stats.SlowLog);
+        var shards = await ShardReports.AskAsync(cx.Node, ShardReports.SlowCommands, count);
+        IEnumerable<CommandLog.Entry> entries = WithNodes(cx.Control, cx.Node.Stats.SlowLog.Newest(count));
+        if (shards.Length > 0)
+        {
+            var ofOthers = shards.SelectMany(static shard => shard.Words?.Select(CommandLog.Entry.Decode) ?? [EntryForLack(shard)]);
+            entries = ofOthers.Concat(entries).OrderByDescending(static entry => entry.TimeMs).Take((int)Math.Min(count, int.MaxValue));
+        }
+
+        Write(cx.Reply, [.. entries], withUser);
+    }
+
+    /// <summary>An error would hide the other shards' entries just when the operator needs them. So the newest entry says what is missing.</summary>
+    private static CommandLog.Entry EntryForLack(ShardReport shard) => new(
+        Id: 0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), Amount: 0, [Encoding.ASCII.GetBytes($"({ShardReports.Lack(shard)}, so its slow commands are missing)")],
+        new CommandSource(CommandSource.NoAddress, Name: "", User: "", CommandSource.NoAddress));
+
+    private static async ValueTask CountSlowOfAllShardsAsync(AsyncContext cx)
+    {
+        // A shard without a report has its EntryForLack.
+        var shards = await ShardReports.AskAsync(cx.Node, ShardReports.SlowLogLength);
+        cx.Reply.Integer(cx.Node.Stats.SlowLog.Length + shards.Sum(static shard => shard.Words is [var length] ? BitConverter.ToInt32(length) : 1L));
+    }
+
+    private static async ValueTask ResetSlowOfAllShardsAsync(AsyncContext cx)
+    {
+        cx.Node.Stats.SlowLog.Clear();
+        var shards = await ShardReports.AskAsync(cx.Node, ShardReports.SlowLogReset);
+        if (Array.FindAll(shards, static shard => shard is { Words: null, IsOlder: false }) is [_, ..] silent)
+        {
+            RespError.Say(cx.Reply, $"UNKNOWN the change may have missed these shards: {string.Join(", ", silent.Select(static shard => shard.Name))}");
+            return;
+        }
+
+        cx.Reply.Ok();
+    }
+
+    /// <returns>Null after the reply has the error.</returns>
+    private static (long Count, bool WithUser)? ReadSlowQuery(CommandArgs args, RespWriter reply)
+    {
+        var withUser = args.Count > 2 && Ascii.EqualsIgnoreCase(args[args.Count - 1], "WITHUSER"u8);
+        var operands = args.Count - (withUser ? 3 : 2);
+        if (operands > 1)
+        {
+            RespError.WrongSubcommandArity(reply, "SLOWLOG"u8, args[1]);
+            return null;
+        }
+
+        var count = operands == 0 ? CountDefault : ReadCount(args[2], reply);
+        return count is null ? null : (count.Value, withUser);
+    }
+
+    /// <inheritdoc cref="ReadSlowQuery"/>
+    private static long? ReadCount(ReadOnlySpan<byte> word, RespWriter reply)
+    {
+        if (!CommandNumbers.TryParse(word, out long count) || count < -1)
+        {
+            reply.Error("ERR count should be greater than or equal to -1"u8);
+            return null;
+        }
+
+        return count == -1 ? long.MaxValue : count;
     }
 
     private static void Get(ref LocalContext cx, CommandLog log)
     {
-        long count = CountDefault;
-        if (cx.Args.Count > 2 && (!CommandNumbers.TryParse(cx.Args[2], out count) || count < -1))
+        if (ReadCount(cx.Args[2], cx.Reply) is { } count)
         {
-            cx.Reply.Error("ERR count should be greater than or equal to -1"u8);
-            return;
+            Write(cx.Reply, log.Newest(count), withUser: false);
         }
+    }
 
-        var entries = log.Newest(count == -1 ? long.MaxValue : count);
-        cx.Reply.ArrayHeader(entries.Length);
+    private static void Write(RespWriter reply, CommandLog.Entry[] entries, bool withUser)
+    {
+        reply.ArrayHeader(entries.Length);
         foreach (var entry in entries)
         {
-            cx.Reply.ArrayHeader(6);
-            cx.Reply.Integer(entry.Id);
-            cx.Reply.Integer(entry.Time);
-            cx.Reply.Integer(entry.Amount);
-            cx.Reply.Bulks(entry.Words);
-            cx.Reply.Bulk(Encoding.UTF8.GetBytes(entry.Address));
-            cx.Reply.Bulk(Encoding.UTF8.GetBytes(entry.Name));
+            reply.ArrayHeader(withUser ? 8 : 6);
+            reply.Integer(entry.Id);
+            reply.Integer(entry.TimeMs / 1000);
+            reply.Integer(entry.Amount);
+            reply.Bulks(entry.Words);
+            reply.Bulk(Encoding.UTF8.GetBytes(entry.Source.Address));
+            reply.Bulk(Encoding.UTF8.GetBytes(entry.Source.Name));
+            if (withUser)
+            {
+                reply.Bulk(Encoding.UTF8.GetBytes(entry.Source.Node));
+                reply.Bulk(Encoding.Latin1.GetBytes(entry.Source.User));
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
@@ -25,7 +26,9 @@ internal static class LatencyCommands
             Since = "2.8.13",
             Subcommands =
             [
-                Report("DOCTOR", 2, "", "Explains in words which events took long.", Explain),
+                Report("DOCTOR", 2, "", "Explains in words which events took long, and names the slowest recent write and its user.",
+                    static (ref cx) => Explain(cx.Control, shards: [], cx.Reply),
+                    static async cx => Explain(cx.Control, await ShardReports.AskAsync(cx.Node, ShardReports.SlowestWrite), cx.Reply)),
                 Report("GRAPH", 3, "event", "Draws the newest samples of an event.", Draw),
                 new LocalCommand("LATENCY|HISTOGRAM", -2, Anytime, "server", "Returns for each command how many calls took how long.", Histogram)
                 {
@@ -53,12 +56,13 @@ internal static class LatencyCommands
         },
     ];
 
-    private static LocalCommand Report(string name, int arity, string syntax, string summary, LocalHandler run) =>
+    private static LocalCommand Report(string name, int arity, string syntax, string summary, LocalHandler run, AsyncHandler? atBalancerPort = null) =>
         new($"LATENCY|{name}", arity, Anytime, "server", summary, run)
         {
             Syntax = syntax,
             Since = "2.8.13",
             Tips = ReportTips,
+            RunAtBalancerPort = atBalancerPort,
         };
 
     private static LatencyEvents.Sample[] SamplesOf(ref LocalContext cx) =>
@@ -101,9 +105,10 @@ internal static class LatencyCommands
         cx.Reply.Integer(cx.Node.Stats.Latency.Clear(names));
     }
 
-    private static void Explain(ref LocalContext cx)
+    /// <param name="shards">The slowest writes of the other shards.</param>
+    private static void Explain(INodeControl node, ShardReport[] shards, RespWriter reply)
     {
-        var stats = cx.Node.Stats;
+        var stats = node.Stats;
         var latency = stats.Latency;
         var text = new StringBuilder();
         foreach (var (name, latest, greatest) in latency.Latest())
@@ -122,7 +127,40 @@ internal static class LatencyCommands
                 .Append(AdviceFor(slow.Split.Cause));
         }
 
-        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(text.ToString()));
+        reply.VerbatimText(Encoding.UTF8.GetBytes(DescribeSlowestWrites(node, shards) + text));
+    }
+
+    /// <summary>A slow write is a cause, and most other findings are its effects. So it comes first.</summary>
+    private static string DescribeSlowestWrites(INodeControl node, ShardReport[] shards)
+    {
+        var own = CommandLogCommands.WithNodes(node, node.Stats.Latency.SlowestWrite is { } slowest ? [slowest] : []);
+        var writes = own.Concat(shards.SelectMany(static shard => shard.Words ?? []).Select(CommandLog.Entry.Decode));
+        var text = new StringBuilder();
+        foreach (var write in writes.OrderByDescending(static write => write.Amount))
+        {
+            _ = text.Append(CultureInfo.InvariantCulture, $"At {DateTimeOffset.FromUnixTimeMilliseconds(write.TimeMs):u}, ")
+                .Append(CultureInfo.InvariantCulture, $"a write of user {Quote(Encoding.Latin1.GetBytes(write.Source.User))} at node {write.Source.Node} ")
+                .Append(CultureInfo.InvariantCulture, $"ran for {write.Amount / 1000} ms: {string.Join(' ', write.Words.Select(Quote))}\n");
+        }
+
+        if (text.Length > 0)
+        {
+            _ = text.Append("  Other commands wait for a write at every member. SLOWLOG GET 10 WITHUSER lists the slow ones, and INFO users has each user's time.\n");
+        }
+
+        foreach (var shard in shards.Where(static shard => shard.Words is null))
+        {
+            _ = text.Append(CultureInfo.InvariantCulture, $"Some slow writes may be missing, because {ShardReports.Lack(shard)}.\n");
+        }
+
+        return text.ToString();
+    }
+
+    private static string Quote(byte[] word)
+    {
+        using var quoted = new RespWriter();
+        Monitors.Quote(quoted, word, bytesMax: int.MaxValue);
+        return $"\"{Encoding.ASCII.GetString(quoted.Written)}\"";
     }
 
     private static string AdviceFor(RequestStage? cause) => cause switch
@@ -130,7 +168,7 @@ internal static class LatencyCommands
         RequestStage.Queue => "  Commands waited before they began: for a leader, a pause, cold pages, or costly commands before them.\n",
         RequestStage.LogSync => "  The log's disk is slow, or others use it too. `--log-dir` can name a disk of its own.\n",
         RequestStage.Majority => "  A majority of the members answered late: their disks, their processes or the network. INFO raft shows the round trips.\n",
-        _ => "  SLOWLOG GET shows the commands that took longest.\n",
+        _ => "  SLOWLOG GET 10 WITHUSER shows the commands that took longest, and their users.\n",
     };
 
     // Each second: its end in milliseconds since 1970, commands, reads, writes.

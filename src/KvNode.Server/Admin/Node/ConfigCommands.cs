@@ -267,6 +267,7 @@ internal static class ConfigCommands
     private static void ResetStatistics(ref LocalContext cx)
     {
         cx.Node.Stats.Clear(cx.Control.StoreStatus.ExpiredKeys);
+        UserReport.Clear(cx.Control);
         cx.Reply.Ok();
     }
 

@@ -1,7 +1,9 @@
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Admin;
 
@@ -18,6 +20,8 @@ internal static class ServerCommands
             Acl = AclCategories.Dangerous,
             Tips = ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
             RunInScript = ScriptInfo.Write,
+            RunAtBalancerPort = InfoWithAllUsersAsync,
+            ConcernsMembers = static args => InfoReport.IsWanted(UserReport.Section, isInDefault: false, InfoReport.WantedSections(args)),
             Routing = new() { IsStatus = true, Crossing = Crossing.Report },
         },
         new ReadCommand("TIME", 1, KeySpec.None, Anytime | CommandFlags.Fast, "server",
@@ -44,16 +48,29 @@ internal static class ServerCommands
         cx.Reply.Bulk(CommandNumbers.Text(1000 * milliseconds));
     }
 
-    private static void Info(ref LocalContext cx)
+    private static void Info(ref LocalContext cx) =>
+        SendInfo(cx.Control.SharedInfo.Get(cx.Node, cx.Client.Info, InfoReport.WantedSections(cx.Args)), cx.Control, cx.Client.Info, cx.Reply);
+
+    private static async ValueTask InfoWithAllUsersAsync(AsyncContext cx)
     {
-        var report = cx.Control.SharedInfo.Get(cx.Node, cx.Client.Info, InfoReport.WantedSections(cx.Args)).AsSpan();
+        var loads = await MemberLoads.OfOtherNodesAsync(cx.Control);
+        var wanted = InfoReport.WantedSections(CommandReader.Parse(CommandArgs.Encode(cx.Args)));
+
+        // The exact counts of keys may read from the disk, which no socket loop may do.
+        await SocketLoop.LeaveAsync();
+        var report = InfoReport.Write(cx.Node, wanted, isBalancerPort: true, loads);
+        SendInfo(Encoding.UTF8.GetBytes(report), cx.Control, cx.Client, cx.Reply);
+    }
+
+    private static void SendInfo(ReadOnlySpan<byte> report, INodeControl node, ClientInfo client, RespWriter reply)
+    {
         if (report.IndexOf("\nrole:"u8) is >= 0 and var roleAt)
         {
             // A leader that follows a Redis says "slave" too, and will say it again.
-            cx.Client.Info.WasToldFollower = report[roleAt..].StartsWith("\nrole:slave"u8) && cx.Control.Status.Role != RaftRole.Leader;
+            client.WasToldFollower = report[roleAt..].StartsWith("\nrole:slave"u8) && node.Status.Role != RaftRole.Leader;
         }
 
-        cx.Reply.VerbatimText(report);
+        reply.VerbatimText(report);
     }
 
     private static void Shutdown(ref LocalContext cx)

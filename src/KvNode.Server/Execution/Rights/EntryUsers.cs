@@ -13,7 +13,7 @@ internal sealed class EntryUsers
     /// <summary>Users have changed since the entry's commands were admitted.</summary>
     public bool AreStale { get; private set; }
 
-    /// <summary>The user of the present command, in an entry that <see cref="EntryHeader.HasLogins"/>.</summary>
+    /// <summary>The user of the present command. Its login means nothing unless the entry <see cref="EntryHeader.HasLogins"/>.</summary>
     public LoggedUser Current => (_users ??= BatchUsers.Decode(_changes.WrittenSpan, _header))[_command];
 
     public void Begin(ReadOnlySpan<byte> payload, EntryHeader header, long storedRevision)
@@ -21,7 +21,7 @@ internal sealed class EntryUsers
         (_header, _users, _command) = (header, null, -1);
         AreStale = header.HasLogins && BatchUsers.RevisionIn(payload) < storedRevision;
         _changes.ResetWrittenCount();
-        if (header.HasLogins)
+        if (header.HasLogins || header.HasUsers)
         {
             _changes.Write(BatchUsers.ChangesOf(payload, header));
         }

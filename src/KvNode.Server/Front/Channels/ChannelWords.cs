@@ -24,6 +24,7 @@ internal static class ChannelWords
     public const string State = "FRONT.STATE";
     public const string Counts = "FRONT.COUNTS";
     public const string Namespaces = "FRONT.NAMESPACES";
+    public const string Report = "FRONT.REPORT";
     public const string Outcomes = "FRONT.OUTCOMES";
     public const string Mark = "FRONT.MARK";
     public const string Missed = "FRONT.MISSED";

@@ -1,0 +1,63 @@
+using System.Runtime.InteropServices;
+
+namespace KvNode.Commands.Stats;
+
+/// <summary>The load that one user's clients have put on this node. Any thread.</summary>
+/// <remarks>No request adds its command or its bytes here, because all socket loops would share these fields. See <see cref="ConnectionLoad"/>.</remarks>
+internal sealed class UserLoad
+{
+    private long _commands;
+    private long _timeTicks;
+    private long _bytesIn;
+    private long _bytesOut;
+    private long _refused;
+
+    public LoadFigures Read(long connections) => new(
+        connections, Volatile.Read(ref _commands), Volatile.Read(ref _timeTicks) / TimeSpan.TicksPerMicrosecond,
+        Volatile.Read(ref _bytesIn), Volatile.Read(ref _bytesOut), Volatile.Read(ref _refused));
+
+    public void Add(in Traffic traffic)
+    {
+        _ = Interlocked.Add(ref _commands, traffic.Commands);
+        _ = Interlocked.Add(ref _bytesIn, traffic.BytesIn);
+        _ = Interlocked.Add(ref _bytesOut, traffic.BytesOut);
+    }
+
+    public void AddTime(TimeSpan time) => Interlocked.Add(ref _timeTicks, time.Ticks);
+
+    public void CountRefusal() => Interlocked.Increment(ref _refused);
+
+    /// <summary>Counts an error reply if rights, space or a budget have refused the command. A client's own mistake, such as WRONGTYPE, is no refusal.</summary>
+    /// <param name="text">The error without its <c>-</c>.</param>
+    public void CountIfRefusal(ReadOnlySpan<byte> text)
+    {
+        if (text.StartsWith("NOPERM "u8) || text.StartsWith("OOM "u8) || text.StartsWith("ERR ACL failure in script"u8) || IsOverBudget(text))
+        {
+            CountRefusal();
+        }
+    }
+
+    public void Clear()
+    {
+        _ = Interlocked.Exchange(ref _commands, 0);
+        _ = Interlocked.Exchange(ref _timeTicks, 0);
+        _ = Interlocked.Exchange(ref _bytesIn, 0);
+        _ = Interlocked.Exchange(ref _bytesOut, 0);
+        _ = Interlocked.Exchange(ref _refused, 0);
+    }
+
+    // These errors have no code of their own.
+    private static bool IsOverBudget(ReadOnlySpan<byte> text) =>
+        text.IndexOf("' needs more work than "u8) >= 0 || text.IndexOf("' needs more than "u8) >= 0 || text.IndexOf("script used more than its budget of "u8) >= 0;
+}
+
+/// <summary>One line of INFO users.</summary>
+/// <remarks>ON THE WIRE in this order, little-endian.</remarks>
+[StructLayout(LayoutKind.Sequential)]
+internal readonly record struct LoadFigures(long Connections, long Commands, long Microseconds, long BytesIn, long BytesOut, long Refused)
+{
+    /// <summary>Adds the figures of another node.</summary>
+    public LoadFigures Add(in LoadFigures other) => new(
+        Connections + other.Connections, Commands + other.Commands, Microseconds + other.Microseconds,
+        BytesIn + other.BytesIn, BytesOut + other.BytesOut, Refused + other.Refused);
+}

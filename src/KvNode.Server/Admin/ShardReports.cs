@@ -1,0 +1,66 @@
+using System.Text;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>The statistics that a command at the balancer port fetches from one member of each other shard, by FRONT.REPORT. The names of the
+/// reports are ON THE WIRE, and each reply is an array of strings.</summary>
+/// <remarks>No report waits for the log. An operator needs these most while a write stalls a shard.</remarks>
+internal static class ShardReports
+{
+    /// <summary>See <see cref="MemberLoads"/>.</summary>
+    public const string UserLoad = "users";
+
+    /// <summary>With a count. Each string is an entry, as <see cref="CommandLog.Entry.Encode"/> has it.</summary>
+    public const string SlowCommands = "slow";
+
+    /// <summary>The same for the <see cref="LatencyEvents.SlowestWrite"/>, if there is one.</summary>
+    public const string SlowestWrite = "slowest-write";
+
+    /// <summary>One number.</summary>
+    public const string SlowLogLength = "slow-length";
+
+    /// <summary>Empties the slow log, and has no string.</summary>
+    public const string SlowLogReset = "slow-reset";
+
+    /// <returns>Empty for a cluster without shards.</returns>
+    public static Task<ShardReport[]> AskAsync(IFeatureHost node, string report, long count = 0) =>
+        node.Stats.Front.AskOtherShards?.Invoke(report, count) ?? Task.FromResult<ShardReport[]>([]);
+
+    public static async ValueTask AnswerAsync(AsyncContext cx)
+    {
+        var stats = cx.Node.Stats;
+        _ = CommandNumbers.TryParse(cx.Args[2], out long count);
+        switch (Encoding.ASCII.GetString(cx.Args[1]))
+        {
+            case UserLoad:
+                cx.Reply.Bulks(await MemberLoads.AnswerShardAsync(cx.Control));
+                break;
+            case SlowCommands:
+                WriteEntries(cx, stats.SlowLog.Newest(count));
+                break;
+            case SlowestWrite:
+                WriteEntries(cx, stats.Latency.SlowestWrite is { } write ? [write] : []);
+                break;
+            case SlowLogLength:
+                cx.Reply.Bulks([BitConverter.GetBytes(stats.SlowLog.Length)]);
+                break;
+            case SlowLogReset:
+                stats.SlowLog.Clear();
+                cx.Reply.ArrayHeader(0);
+                break;
+            default:
+                cx.Reply.Error(RespError.Syntax);
+                break;
+        }
+    }
+
+    /// <summary>Says why a shard's part of a report is missing.</summary>
+    public static string Lack(ShardReport shard) => $"shard {shard.Name} {(shard.IsOlder ? "runs an older release" : "does not answer")}";
+
+    private static void WriteEntries(AsyncContext cx, CommandLog.Entry[] entries) =>
+        cx.Reply.Bulks(Array.ConvertAll(CommandLogCommands.WithNodes(cx.Control, entries), static entry => entry.Encode()));
+}
