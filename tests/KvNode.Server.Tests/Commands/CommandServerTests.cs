@@ -12,7 +12,7 @@ namespace KvNode.Server.Tests;
 public class CommandServerTests
 {
     private const string AllSections =
-        "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Feeds,Mirrors,Modules,Commandstats,Errorstats,Latencystats,Events,Users,Cluster,Keyspace";
+        "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Feeds,Mirrors,Hotkeys,Modules,Commandstats,Errorstats,Latencystats,Events,Users,Cluster,Keyspace";
 
     private const string DefaultSections =
         "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Feeds,Mirrors,Modules,Errorstats,Cluster,Keyspace";
