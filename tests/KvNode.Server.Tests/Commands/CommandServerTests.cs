@@ -27,7 +27,7 @@ public class CommandServerTests
     [InlineData("INFO keyspace server", "Server,Keyspace")]
     [InlineData("INFO commandstats", "Commandstats")]
     [InlineData("INFO default", DefaultSections)]
-    [InlineData("INFO default commandstats latencystats events", AllSections)]
+    [InlineData("INFO default commandstats latencystats events hotkeys users", AllSections)]
     [InlineData("INFO all", AllSections)]
     [InlineData("INFO everything", AllSections)]
     public void InfoGivesTheSectionsAskedForInItsOwnOrder(string line, string sections) =>
