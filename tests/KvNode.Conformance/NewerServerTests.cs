@@ -107,6 +107,31 @@ public sealed class NewerServerTests : IDisposable
     }
 
     [Fact]
+    public void AVectorSetStopsTheFullSyncAfterOneForkAndNamesTheRemedies()
+    {
+        var source = _servers.Start(Oracle.Redis8);
+        _ = Do(source, "VADD vectors VALUES 2 1 2 e", "SET text 1");
+        using var client = _node.Connect(Patience);
+        Assert.Equal("+OK", client.Text("REPLICAOF", "127.0.0.1", $"{source.Port}"));
+        Until(() => Info("replication").Contains("vector set. The full sync has stopped. To leave such data out, send CONFIG SET replicaof-skip-unknown yes", StringComparison.Ordinal));
+        Assert.Contains("master_sync_in_progress:0", Info("replication"), StringComparison.Ordinal);
+
+        // A node whose source is down tries again after the same pauses. Its third attempt follows the second one that the stopped link would make.
+        using var directory = new TempDirectory("beside");
+        using var beside = NodeProcess.Start(directory.Sub("data"));
+        using var other = beside.Connect(Patience);
+        Assert.Equal("+OK", other.Text("REPLICAOF", "127.0.0.1", $"{Ports.Free()}"));
+        Until(() => beside.ErrorText.Split("Not following").Length > 3, () => beside.ErrorText);
+        Assert.Contains("sync_full:1", Do(source, "INFO stats"), StringComparison.Ordinal);
+
+        _ = Do(source, "DEL vectors");
+        Assert.Equal(("+OK", "+OK"), (client.Text("REPLICAOF", "NO", "ONE"), client.Text("REPLICAOF", "127.0.0.1", $"{source.Port}")));
+        Until(() => client.Text("GET", "text") == "\"1\"");
+
+        string Info(string section) => client.Call("INFO", section).Text;
+    }
+
+    [Fact]
     public void ArraysAndVectorSetsAreNamedAndCanBeLeftOut()
     {
         var (source, same) = (_servers.Start(Oracle.Redis8), _servers.Start(Oracle.Redis8));

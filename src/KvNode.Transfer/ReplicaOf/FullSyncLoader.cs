@@ -13,10 +13,16 @@ namespace KvNode.Transfer.ReplicaOf;
 /// <param name="directory">For what does not fit into memory.</param>
 internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped, int level, int valueBytesMax, string directory) : ISourceCopy
 {
+    /// <summary>PERSISTED as the id of a stopped full sync. No link uses the id of <see cref="SourcePhase.Copy"/>, so release 1.5.0 just begins another one.</summary>
+    public const string StoppedId = "stopped";
+
     private readonly SourceFile _input = new(connection);
     private readonly List<byte[]> _libraries = [];
 
     public long Keys { get; private set; }
+
+    /// <summary>The source has data that the cluster cannot store, so another full sync would end as this one has.</summary>
+    public bool IsStopped { get; private set; }
 
     /// <inheritdoc cref="RdbFile.ModuleNotes"/>
     public IReadOnlyList<string> ModuleNotes { get; private set; } = [];
@@ -53,7 +59,14 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
 
             if (skipped is null)
             {
-                throw new SourceException(problem);
+                IsStopped = true;
+                log.Discard();
+
+                // A new position in this phase drops the keys that were copied.
+                log.Commit(position with { Id = StoppedId, Offset = 0 });
+                throw new SourceException(
+                    $"{problem}. The full sync has stopped. To leave such data out, send CONFIG SET replicaof-skip-unknown yes. "
+                    + "Or remove it from the source, and send REPLICAOF NO ONE and then REPLICAOF again");
             }
 
             if (!file.IsFurtherPiece)

@@ -116,7 +116,7 @@ internal sealed class ReplicaOfFeature : IFeature, ITies
         to.Add("master_host", source.Host);
         to.Add("master_port", source.Port);
         to.Add("master_link_status", isUp ? "up" : "down");
-        to.Add("master_sync_in_progress", source.Phase == SourcePhase.Copy && stop is null ? 1 : 0);
+        to.Add("master_sync_in_progress", source is { Phase: SourcePhase.Copy, Id: not FullSyncLoader.StoppedId } && stop is null ? 1 : 0);
         if (progress.Copy is { } copy)
         {
             to.Add("master_sync_total_bytes", copy.BytesInAll);

@@ -32,6 +32,9 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
     private int _copySeconds;
     private string _settingsProblem = "";
 
+    // The last full sync has found data that cannot be stored. Each further one would make the source fork and write all its keys in vain.
+    private bool _isStopped;
+
     /// <param name="directory">For what does not fit into memory.</param>
     public SourceLink(IFeatureHost host, TimeProvider time, SourceOrder order, string directory)
     {
@@ -154,7 +157,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         }
 
         var settings = ClusterSettings.Of(_host.Store);
-        if (FullSyncLimit.StopOf(source)?.BytesMax == settings.MaxMemoryBytes)
+        if (FullSyncLimit.StopOf(source)?.BytesMax == settings.MaxMemoryBytes || (_isStopped && !settings.SkipsUnknown))
         {
             return;
         }
@@ -246,7 +249,15 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         var copy = new FullSyncLoader(connection, log, skipped, _host.Level, log.WriteBytesMax, _directory);
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy, SettingsProblem = _settingsProblem };
         TransferLog.SourceCopyBegins(_log, log.Position.Address);
-        copy.Run(id, offset, () => FullSyncLimit.RequireRoom(_host, log, _stopping.Token));
+        try
+        {
+            copy.Run(id, offset, () => FullSyncLimit.RequireRoom(_host, log, _stopping.Token));
+        }
+        finally
+        {
+            _isStopped = copy.IsStopped;
+        }
+
         foreach (var module in copy.ModuleNotes)
         {
             TransferLog.SourceSkips(_log, log.Position.Address, $"the module {module} has data that belongs to no key");
