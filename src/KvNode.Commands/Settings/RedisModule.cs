@@ -16,7 +16,11 @@ internal sealed record RedisModule(string Name, string FileName, string Prefix)
                 ("IGNORE_MAX_TIME_DIFF", "ts-ignore-max-time-diff"), ("IGNORE_MAX_VAL_DIFF", "ts-ignore-max-val-diff"), ("CHUNK_SIZE_BYTES", "ts-chunk-size-bytes"),
                 ("CHUNK_TYPE", "ts-encoding"), ("ENCODING", "ts-encoding"),
             ],
-            IdleWords = ["NUM_THREADS", "ts-num-threads", "OSS_GLOBAL_PASSWORD", "global-password", "DEUBG_FORCE_RULE_DUMP", "DONT_ASSERT_ON_FAILIURE"],
+            IdleWords =
+            [
+                "NUM_THREADS", "ts-num-threads", "LIBMR_PROTOCOL", "ts-libmr-protocol", "OSS_GLOBAL_PASSWORD", "global-password",
+                "DEUBG_FORCE_RULE_DUMP", "DONT_ASSERT_ON_FAILIURE",
+            ],
         },
         new("bf", "redisbloom.so", "bf")
         {

@@ -20,6 +20,7 @@ public sealed class ModuleLinesTests : IDisposable
     [InlineData($"ts-retention-policy 5\n{Series} RETENTION_POLICY 20", "ts-retention-policy=5")]
     [InlineData($"{Series} RETENTION_POLICY 20\nts-retention-policy 5", "ts-retention-policy=5")]
     [InlineData("loadmodule redisbloom.so INITIAL_SIZE 3 ERROR_RATE 0.1 CF_MAX_EXPANSIONS 9 INITIAL_SIZE 4", "bf-error-rate=0.1 bf-initial-size=4")]
+    [InlineData($"{Series} LIBMR_PROTOCOL INTERNAL RETENTION_POLICY 20\nts-libmr-protocol GEARS", "ts-retention-policy=20")]
     [InlineData("ts-num-threads 3\ncf-bucket-size 2", "")]
     public void LinesAndWordsBecomeSettingsOfTheCluster(string text, string settings)
     {
