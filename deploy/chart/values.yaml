@@ -138,6 +138,7 @@ extraVolumeMounts: []
 # A terminating pod keeps serving for this long, until no Service sends new connections to it.
 stopDelaySeconds: 3
 # The hook that removes members and shards times out after this, and the upgrade fails.
+# Helm waits only 300 seconds for a hook. Above 180, also give it a --timeout of this value plus 120 seconds.
 hookSeconds: 120
 clusterDomain: cluster.local
 fullnameOverride: ""
