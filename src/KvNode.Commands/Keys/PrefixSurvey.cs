@@ -39,6 +39,10 @@ internal sealed class PrefixSurvey(StoreReadView view, byte[] asked, Func<ValueT
     private const int ColdMeasuringMs = 850;
     private const int StretchMs = 5;
 
+    // The draws that are made all the same. One draw from a large branch can be wrong by half about the number of its keys.
+    private const int LateDraws = 400;
+    private const int LateDrawsOfBranchMin = 2;
+
     private readonly KeySizes _sizes = new(view);
     private readonly string _rest = Encoding.Latin1.GetString(asked);
     private readonly Stopwatch _time = Stopwatch.StartNew();
@@ -215,9 +219,11 @@ internal sealed class PrefixSurvey(StoreReadView view, byte[] asked, Func<ValueT
 
     private List<SizedKey> Draw(byte[] prefix, int drawsMin, long endMs)
     {
-        var drawn = _sizes.Draw(prefix, (draws, records) => draws < Math.Clamp(records / _keysPerDraw, drawsMin, Draws) && !IsLate(endMs));
+        var drawn = _sizes.Draw(prefix, (draws, records) => draws < Wanted(records / _keysPerDraw));
         _ = drawn.RemoveAll(key => view.Hides(key.Key));
         return drawn;
+
+        double Wanted(double share) => IsLate(endMs) ? Math.Clamp(share * LateDraws / Draws, LateDrawsOfBranchMin, LateDraws) : Math.Clamp(share, drawsMin, Draws);
     }
 
     private void Count(SizedKey key)
