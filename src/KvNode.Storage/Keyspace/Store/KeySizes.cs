@@ -17,6 +17,9 @@ public sealed class KeySizes(StoreReadView view)
 
     private readonly DiskSizes? _disk = DiskSizes.Read(view.Layers.Disk);
 
+    // One sequence serves all prefixes. If each began anew, their few draws would all err in the same direction.
+    private readonly EvenDraws _random = new();
+
     /// <summary>Walks the keys with a prefix without measuring them.</summary>
     /// <returns>False: there are more, or too many deleted ones are among them.</returns>
     public bool AreAtMost(byte[] prefix, int keysMax)
@@ -85,12 +88,12 @@ public sealed class KeySizes(StoreReadView view)
             return;
         }
 
-        var (random, first, draws, work, allOdds) = (new EvenDraws(), drawn.Count, 0, 0, 0.0);
+        var (first, draws, work, allOdds) = (drawn.Count, 0, 0, 0.0);
         do
         {
-            random.BeginDraw();
+            _random.BeginDraw();
             draws++;
-            if (records.SeekRandom(random, start, end, out var odds))
+            if (records.SeekRandom(_random, start, end, out var odds))
             {
                 var key = DrawBehindLink(records, prefix, out var keys);
                 odds *= keys;
@@ -158,11 +161,10 @@ public sealed class KeySizes(StoreReadView view)
             draws++;
         }
 
-        var random = new EvenDraws();
         for (var i = 0; i < draws; i++)
         {
-            random.BeginDraw();
-            var key = keys[draws == keys.Count ? i : random.Next(0, keys.Count)];
+            _random.BeginDraw();
+            var key = keys[draws == keys.Count ? i : _random.Next(0, keys.Count)];
             if (view.Layers.NewestBuffer(view.Table, key) == buffer && view.Layers.TryGetKey(view.Table, key, out var stored))
             {
                 AddIfLive(key, stored, (double)keys.Count / draws, drawn);
