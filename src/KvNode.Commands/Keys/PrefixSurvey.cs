@@ -191,6 +191,12 @@ internal sealed class PrefixSurvey(StoreReadView view, byte[] asked, Func<ValueT
                 Add(Estimate(keys.Key, again.Count > 0 ? again : [.. keys]));
             }
 
+            // The draws of a much smaller prefix stand for similar ones that no draw has found.
+            if (2 * _rows[keys.Key].Keys < keys.Sum(static key => key.Weight))
+            {
+                unmeasured.AddRange(keys);
+            }
+
             keysLeft -= _rows[keys.Key].Keys;
             await PauseIfDueAsync();
         }
