@@ -48,6 +48,40 @@ public sealed class PageTests
     }
 
     [Fact]
+    public void AnOnCallSeesTheUsageOfOneNode()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var port = Ports.Free();
+        using var node = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}");
+        Browse(port, "page-usage.js", "alone", $"{node.Port}");
+    }
+
+    [Fact]
+    public void AnOnCallSeesTheUsageByAClientOfAnotherMember()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var port = Ports.Free();
+        using var first = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}");
+        using var second = Join(first, directory.Sub("two"), voters: 2, "--http", "127.0.0.1:0");
+        using var third = Join(first, directory.Sub("three"), voters: 3);
+        Browse(port, "page-usage.js", "members", $"{second.Port}");
+    }
+
+    [Fact]
+    public void AnOnCallSeesTheUsageOfAllShards()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var (port, balancer) = (Ports.Free(), Ports.Free());
+        using var anchor = Nodes.Start(directory.Sub("anchor"), "--cluster-mode", "--spread-keys", "shop:*", "--balancer-addr", $"127.0.0.1:{balancer}");
+        using var other = Nodes.Start(directory.Sub("other"), "--cluster-mode", "--http", $"127.0.0.1:{port}");
+        _ = Tool.RunOk(Repository.NodeBinary, ["shards", "add", "--accept", "meet", $"127.0.0.1:{anchor.Port}", $"127.0.0.1:{other.Port}"]);
+        Browse(port, "page-usage.js", "shards", $"{balancer}");
+    }
+
+    [Fact]
     public void APersonAtAFollowerSeesTheBackupAndTheEventsOfTheOthers()
     {
         Libraries.RequireInstalled();

@@ -25,7 +25,7 @@ withBrowser(async (open) => {
   let page = await openAs('monitor', '+info');
   await page.getByText('One member').waitFor();
   await page.getByText('You may not see: load (LATENCY TIMELINE), slow commands (SLOWLOG GET), indexes (FT._LIST).').waitFor();
-  assert.deepEqual(await tabs(page), ['Cluster', 'Console']);
+  assert.deepEqual(await tabs(page), ['Cluster', 'Usage', 'Console']);
   assert.deepEqual(await page.locator('main h2:visible').allTextContents(), ['Members', 'This node', 'Events in the cluster']);
   assert.equal(await page.locator(':is(button, input, select):visible').count(), 0);
   await openView(page, 'console');

@@ -11,7 +11,7 @@ internal static class Page
     [
         "commands.js", "elements.js", "update.js", "pages.js", "rights.js", "links.js", "views.js", "source.js", "members.js", "shards.js", "node.js", "events.js",
         "charts.js", "indexes.js", "feeds.js", "download.js", "tables.js", "json.js", "series.js", "values.js", "deletion.js", "keys.js", "words.js", "replies.js",
-        "console.js", "watch.js",
+        "console.js", "prefixes.js", "hotkeys.js", "users.js", "usage.js", "watch.js",
     ];
 
     private static readonly string Script = "\"use strict\";\n" + string.Join('\n', ScriptFiles.Select(Read));

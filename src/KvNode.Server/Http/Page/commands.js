@@ -177,7 +177,7 @@ function decode(reply) {
 }
 
 const pairs = items => items.flatMap((item, i) => i % 2 === 0 ? [[item, items[i + 1]]] : []);
-const fieldsOf = map => Object.fromEntries(pairs(map));
+const fieldsOf = map => Object.fromEntries(pairs(map).map(([name, value]) => [decode(name), value]));
 
 function readInfo(text) {
     return Object.fromEntries(text.split("\r\n").filter(line => line.includes(":")).map(line => {

@@ -17,6 +17,9 @@ function readSearch(text) {
     return { pattern: isPrefix ? `${text}*` : text, isPrefix };
 }
 
+// The search for a prefix, whatever letters it has.
+const searchFor = prefix => /[*?[]/.test(prefix) ? prefix.replace(/[*?[\\]/g, "\\$&") : prefix;
+
 // The list and the value that the view shows, as texts to compare.
 let shownList = null;
 let shownValue = null;

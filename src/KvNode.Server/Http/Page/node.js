@@ -61,17 +61,24 @@ function showFacts(info, members) {
     update(element("facts"), ...facts.flatMap(([name, value, className = ""]) => [make("dt", name, { identity: name }), make("dd", value, { className, identity: name })]));
 }
 
-// The last word of a slow commit names its cause.
-function slowCommand(words) {
+// The node may add a last word, which tells the cause of a slow commit, or who has sent a write.
+function slowCommand(words, showsSender = true) {
     const [, what, cause] = /^\((slow \w+), cause ([\w-]+): .*\)$/.exec(words.at(-1)) ?? [];
-    const text = (cause ? words.slice(0, -1) : words).join(" ");
-    return [shorten(text), cause ? make("div", `${what}: ${cause}`, { className: `soft key ${cause}`, title: words.at(-1) }) : ""];
+    const [, write, sender, outcome] = /^\((write|transaction.*?)( of user .* at node \S+?)(, rolled back)?\)$/.exec(words.at(-1)) ?? [];
+    const text = shorten((cause || write ? words.slice(0, -1) : words).join(" "));
+    if (cause) {
+        return [text, make("div", `${what}: ${cause}`, { className: `soft note key ${cause}`, title: words.at(-1) })];
+    }
+    const remark = [write, showsSender ? sender : "", outcome].join("");
+    return [text, remark === "" || remark === "write" ? "" : make("div", remark, { className: "soft note" })];
 }
+
+// The command that ends the page's name is noted without it.
+const isOfOthers = ([, , , words, , name]) => name !== OWN_NAME && words.join(" ") !== "CLIENT SETNAME ";
 
 function showSlow(info, reply) {
     const entries = reply instanceof Error ? [] : reply;
-    // The command that ends the name is noted without it.
-    const others = entries.filter(([, , , words, , name]) => name !== OWN_NAME && words.join(" ") !== "CLIENT SETNAME ").slice(0, SLOW_SHOWN);
+    const others = entries.filter(isOfOthers).slice(0, SLOW_SHOWN);
     update(element("no-slow"), problem("the slow commands", reply) || note(others.length === 0, "None.", "soft"));
     update(element("slow"), ...others.map(([id, second, microseconds, words]) => make("tr", [
         make("td", slowCommand(words), { className: "mono" }),

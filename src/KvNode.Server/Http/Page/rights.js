@@ -10,6 +10,10 @@ const NEEDED = {
     add: ["RAFT", "SERVER", "ADD", "address"],
     remove: ["RAFT", "SERVER", "REMOVE", "id"],
     transfer: ["RAFT", "TRANSFER", "id"],
+    prefixes: ["MEMORY", "PREFIXES"],
+    hotKeys: ["HOTKEYS", "GET"],
+    record: ["HOTKEYS", "START", "METRICS", "1", "CPU"],
+    stopRecording: ["HOTKEYS", "STOP"],
     list: ["KEYS", "*"],
     scan: ["SCAN", "0"],
     select: ["SELECT", "1"],
@@ -31,9 +35,11 @@ async function lookAtRights() {
 
 const mayRun = async (...command) => (await postJson("permissions", [command])).allowed[0];
 
+const commandFor = right => NEEDED[right].slice(0, 2).join(" ");
+
 // One line for all parts of the cluster's view that are missing.
 function showLackingRights() {
     const parts = { info: "members and events", load: "load", slow: "slow commands", ...isShard ? { shards: "shards" } : { indexes: "indexes" } };
-    const lacking = Object.keys(parts).filter(name => !may[name]).map(name => `${parts[name]} (${NEEDED[name].slice(0, 2).join(" ")})`);
+    const lacking = Object.keys(parts).filter(name => !may[name]).map(name => `${parts[name]} (${commandFor(name)})`);
     update(element("lacking"), note(lacking.length > 0, `You may not see: ${lacking.join(", ")}.`, "soft"));
 }

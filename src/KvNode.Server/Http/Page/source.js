@@ -1,4 +1,4 @@
-// The source of the keys and the target of the console: a database, and on shards either all of them or this node's.
+// The source of the keys and of their usage, and the target of the console: a database, and on shards either all of them or this node's.
 
 // An option stays, because somebody may have chosen it.
 const knownDatabases = new Set();
@@ -47,7 +47,7 @@ function promptText({ database, isOwnShard } = place) {
     return source === "" ? ">" : `[${source}]>`;
 }
 
-const chooseDatabase = database => go({ database, key: null });
+const chooseDatabase = database => go({ database, key: null, prefix: FIRST_PLACE.prefix });
 
 element("database").addEventListener("change", event => chooseDatabase(event.currentTarget.value));
 element("shard").addEventListener("change", event => go({ isOwnShard: event.currentTarget.value === "this" }));

@@ -1,13 +1,14 @@
-// The three views. The address always names the place that the page shows, so a bookmark or the Back button leads there again.
+// The views. The address always names the place that the page shows, so a bookmark or the Back button leads there again.
 
-const VIEWS = { cluster: "Cluster", keys: "Keys", console: "Console" };
+const VIEWS = { cluster: "Cluster", usage: "Usage", keys: "Keys", console: "Console" };
 
 let place = FIRST_PLACE;
 
 // A link opens any view, which then says what the user may not do.
 function isOffered(view) {
     const hasCluster = may.info || may.load || may.slow || !element("indexes-section").hidden;
-    return view === place.view || { cluster: hasCluster, keys: may.list || may.scan, console: true }[view];
+    const hasUsage = may.info || may.slow || may.prefixes || may.hotKeys;
+    return view === place.view || { cluster: hasCluster, usage: hasUsage, keys: may.list || may.scan, console: true }[view];
 }
 
 function firstView() {
@@ -41,6 +42,8 @@ function showPlace(next) {
     showSource();
     if (place.view === "keys") {
         updateKeys(isEntered);
+    } else if (place.view === "usage") {
+        updateUsage(isEntered);
     } else if (place.view === "console" && isEntered) {
         element("command").focus();
     } else if (place.view === "cluster" && isEntered && !isFirst) {

@@ -1,4 +1,4 @@
-// The page looks every two seconds while somebody can see it. Only the cluster's view needs more than INFO.
+// The page looks every two seconds while somebody can see it. Only the views Cluster and Usage need more than INFO.
 
 const LOOK_MS = 2000;
 const PATIENCE_MS = 5000;
@@ -17,6 +17,8 @@ async function look() {
             openAddress();
         } else if (place.view === "keys") {
             updateKeys(false);
+        } else if (place.view === "usage") {
+            updateUsage(false);
         }
         await lookAtNode(place.view === "cluster");
     } catch (failure) {
