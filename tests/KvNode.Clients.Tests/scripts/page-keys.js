@@ -23,7 +23,7 @@ async function patterns(page) {
   await openView(page, 'keys');
   await page.getByRole('button', { name: 'More keys' }).waitFor();
   const scans = [];
-  page.on('request', (request) => hasCommand(request, 'SCAN') && scans.push(request));
+  page.on('request', (request) => request.url().includes('/pipeline') && hasCommand(request, 'SCAN') && scans.push(request));
 
   // The keys before the literal prefix cost nothing.
   const users = (size) => Array.from({ length: size }, (_, i) => `user:${1000 + i}`);
