@@ -262,6 +262,13 @@ internal static class Limits
     /// <summary>The time between two lines of a restore's progress.</summary>
     public const int RestoreProgressMilliseconds = 2000;
 
+    /// <summary>The parts of one PDEL or flush reach all shards within this time, also if the shards' clocks differ by the second that they may.</summary>
+    public const int WipeSpanMilliseconds = 2000;
+
+    /// <summary><c>kvnode restore --into</c> expects a replayed log to grow a store by its own length, but at most by this or by the size of the backup.
+    /// A longer log mostly overwrites keys.</summary>
+    public const long ScratchLogBytesMax = 1024L * MiB;
+
     /// <summary>After an RDB export, its schedule rests so many times as long. So it takes at most a tenth of the time.</summary>
     public const int ExportRestsOfRun = 9;
 

@@ -43,6 +43,9 @@ public sealed class ShardTests : IDisposable
         var indices = Array.ConvertAll(machines, static machine => long.Parse(machine.Info("raft", "raft_applied_index")!));
         _stage.Until("the archive has all entries", () => machines.Index().All(one =>
             long.Parse(one.Item.Info("persistence", "archive_index") ?? "0") >= indices[one.Index] && one.Item.Info("persistence", "archive_last_backup_time") != "0"));
+        var putBack = _stage.Run("kvnode", "restore", Bucket.Location, "--only", "foo", "--rename", "foo={foo}old", "--into", source.Url, "--data", _stage.Shared);
+        Assert.Contains("1 key was put back", putBack, StringComparison.Ordinal);
+        Assert.Equal("\"moved\"", target.Ask("GET", "{foo}old"));
         Array.ForEach(machines, static machine => machine.Stop());
         var report = _stage.Run("kvnode", "restore", Bucket.Location, "--all-shards", "--data", Path.Combine(_stage.Shared, "restored"));
         _stage.Note(report);

@@ -34,12 +34,25 @@ public sealed class HoldingRelay : IDisposable
         _released.SetResult();
     }
 
+    /// <summary>The client also learns that the server has closed the connection.</summary>
+    private static async Task PassRepliesAsync(TcpClient server, TcpClient client)
+    {
+        try
+        {
+            await server.GetStream().CopyToAsync(client.GetStream());
+        }
+        finally
+        {
+            client.Close();
+        }
+    }
+
     private async Task RelayAsync(TcpClient accepted, int serverPort, byte[] word)
     {
         using var client = accepted;
         using var server = new TcpClient();
         await server.ConnectAsync(IPAddress.Loopback, serverPort);
-        _ = server.GetStream().CopyToAsync(client.GetStream());
+        _ = PassRepliesAsync(server, client);
         var buffer = new byte[64 * 1024];
         while (await client.GetStream().ReadAsync(buffer) is > 0 and var count)
         {

@@ -207,6 +207,7 @@ internal static class KeyCommands
     {
         // ASYNC and SYNC make no difference here: emptying a database is cheap whatever its size. Counting its keys would not be.
         MassDeletion.Report(ref cx, $"FLUSHDB of database {cx.Db.Database}");
+        MassDeletion.Announce(ref cx, "FLUSHDB");
         cx.State.Indexes.NoteFlush();
         cx.Db.Clear();
         cx.Reply.Ok();
@@ -215,6 +216,7 @@ internal static class KeyCommands
     private static void FlushAll(ref WriteContext cx)
     {
         MassDeletion.Report(ref cx, "FLUSHALL");
+        MassDeletion.Announce(ref cx, "FLUSHALL");
         cx.State.Indexes.NoteFlush();
         cx.Db.ClearAll();
         DataType.TellFlush(cx.Db);

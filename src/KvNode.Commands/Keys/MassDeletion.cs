@@ -1,5 +1,6 @@
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 
 namespace KvNode.Commands.Keys;
 
@@ -14,4 +15,9 @@ internal static class MassDeletion
             cx.State.MassDeleted?.Invoke(client, what);
         }
     }
+
+    /// <summary>Tells a restore that replays the command, however many keys it deletes.</summary>
+    /// <param name="hasPattern">The command's first argument chooses the keys.</param>
+    public static void Announce(ref WriteContext cx, string command, bool hasPattern = false) =>
+        cx.State.Wiping?.Invoke(new Wipe(command, cx.Db.Database, hasPattern ? cx.Args[1].ToArray() : null, cx.Db.ClockOffset.ToWall(cx.NowMs)));
 }

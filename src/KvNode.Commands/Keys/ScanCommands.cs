@@ -153,6 +153,7 @@ internal static class ScanCommands
     private static void DeletePattern(ref WriteContext cx)
     {
         var pattern = cx.Args[1];
+        MassDeletion.Announce(ref cx, "PDEL", hasPattern: true);
         if (!FitsBudgetOfUser(cx) || ShardDeletion.TryRun(cx.Db, pattern, cx.Reply))
         {
             return;

@@ -70,6 +70,20 @@ internal sealed class RespClient : IDisposable
         }
     }
 
+    /// <summary>The same for a tool that reads REDISCLI_AUTH. Its error says how to give a missing password.</summary>
+    /// <exception cref="IOException">There is no server, or it refuses the login.</exception>
+    public static RespClient OpenWithAdvice(ServerAddress server)
+    {
+        try
+        {
+            return Open(server);
+        }
+        catch (ServerException e) when (e.NeedsPassword)
+        {
+            throw new IOException($"{e.Message} Set REDISCLI_AUTH to the password, or write the address as redis://USER:PASSWORD@{server}", e);
+        }
+    }
+
     /// <summary>A node in protected mode serves only calls from the loopback address, also if it listens on no such address.</summary>
     /// <param name="refusal">The error of an earlier connection.</param>
     /// <returns>Null: that has another cause, or the node is on another machine.</returns>

@@ -14,6 +14,7 @@ using KvNode.Shards.Startup;
 using KvNode.Shards.Tool;
 using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;
+using KvNode.Transfer.PutBack;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
 using KvNode.Transfer.Sync;
@@ -65,6 +66,9 @@ internal static class TransferFeatures
     public static List<string> PathsOfLoad(string path) => FileLoad.PathsOf(path);
 
     public static void LoadFiles(FileLoadOrder order, Storage.Store store) => FileLoad.Run(order, store);
+
+    /// <inheritdoc cref="PutBackRun.Run"/>
+    public static void PutBack(PutBackOrder order, IPastState past, TextWriter output) => new PutBackRun(order, output).Run(past);
 
     /// <inheritdoc cref="FullSyncWriter.Export"/>
     public static HashSet<string> WriteRdb(Storage.KeyspaceView view, RdbFormat format, byte[] fields, Action<ReadOnlySpan<byte>> send) =>
@@ -126,6 +130,8 @@ internal sealed class TransferFeatures : IFeature
     public static List<string> PathsOfLoad(string path) => throw new IOException(Missing);
 
     public static void LoadFiles(FileLoadOrder order, Storage.Store store) => throw new IOException(Missing);
+
+    public static void PutBack(PutBackOrder order, IPastState past, TextWriter output) => throw new IOException(Missing);
 
     public static HashSet<string> WriteRdb(Storage.KeyspaceView view, RdbFormat format, byte[] fields, Action<ReadOnlySpan<byte>> send) => throw new IOException(Missing);
 

@@ -36,8 +36,8 @@ internal sealed class CommandLine
         Tools =
         [
             CliArguments.Describe(), ShardsArguments.Describe(),
-            servers.Backup(), new RestoreArguments(_flags).Command, new CheckArguments(_flags).Command, new LogArguments(_flags).Command, RecoverArguments.Describe(_flags),
-            SalvageArguments.Describe(_flags), ClaimArguments.Describe(_flags), SetAsideArguments.Describe(_flags),
+            servers.Backup(), new RestoreArguments(_flags, environment).Command, new CheckArguments(_flags).Command, new LogArguments(_flags).Command,
+            RecoverArguments.Describe(_flags), SalvageArguments.Describe(_flags), ClaimArguments.Describe(_flags), SetAsideArguments.Describe(_flags),
             servers.Sync(), servers.Compare(), servers.MoveSlots(),
             HelpRequests.DescribeCompletion(), HelpRequests.DescribeHelp(),
         ];

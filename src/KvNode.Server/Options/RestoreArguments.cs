@@ -18,22 +18,32 @@ internal sealed class RestoreArguments
     private readonly Option<bool> _allShards = ToolCommand.BareSwitch("--all-shards", "Restores all shards to one point in time, each into a directory in `--data`.");
     private readonly Option<bool> _toEnd = ToolCommand.BareSwitch("--to-end", "With `--all-shards`: restores each shard to its own last entry.");
     private readonly Option<bool> _detach = ToolCommand.BareSwitch("--detach", "Makes a shard a standalone cluster, for a drill or for staging.");
+    private readonly PutBackArguments _putBack;
     private readonly FlagTable _flags;
 
-    public RestoreArguments(FlagTable flags)
+    public RestoreArguments(FlagTable flags, Func<string, string?> environment)
     {
         _flags = flags;
-        Command = new ToolCommand("restore", "Build a new cluster of one node from an archive or a backup file.")
+        _putBack = new PutBackArguments(environment);
+        Command = new ToolCommand("restore", "Build a new cluster from a backup, or put keys back into a running one.")
         {
             Arguments = { _from },
             Options =
             {
                 _toTime, _occurrence, _beforeEntry, _skipEntry, _skippedByNodes, _history, _allowUnencrypted, _allShards, _toEnd, _detach,
+                _putBack.Into, _putBack.Only, _putBack.Except, _putBack.Rename, _putBack.Database, _putBack.Replace, _putBack.DryRun, _putBack.OneShard,
                 flags.BackupKey, flags.BackupAddressing,
             },
             Inherited = [flags.Config, flags.Data, flags.LogDirectory, flags.Address, flags.Advertise, flags.Memory, flags.WriteBuffer, flags.Compression],
-            Details = "It verifies the source first, and refuses a directory that has a node's data. By default it restores the newest state. See docs/backup.md.",
-            Examples = ["restore state.bin --data restored", "restore s3://backups/kvnode --data restored --to-time 2026-12-25T10:00:00Z"],
+            Details = "It verifies the source first, and refuses a directory that has a node's data. By default it restores the newest state. "
+                + "With `--into` it needs scratch space for the whole store, in `--data` or else in TMPDIR. "
+                + "KVNODE_TARGET_USER and KVNODE_TARGET_PASSWORD, or REDISCLI_AUTH, keep the login off the command line. See docs/backup.md and docs/recovery.md.",
+            Examples =
+            [
+                "restore state.bin --data restored",
+                "restore s3://backups/kvnode --data restored --to-time 2026-12-25T10:00:00Z",
+                "restore /mnt/backups --to-time 2026-12-25T10:00:00Z --only shop: --into 10.0.0.1:6379",
+            ],
             Read = Read,
         };
     }
@@ -66,13 +76,23 @@ internal sealed class RestoreArguments
             problem ??= toTime is null ? "--occurrence needs --to-time" : $"--occurrence: '{text}' is no number from 1 on";
         }
 
-        if (problem is not null)
+        var ofPutBack = _putBack.Read(result, out var order);
+        if (order is not null && result.GetValue(_detach))
         {
-            return new Invocation.Refuse(problem);
+            problem ??= "--detach is for a new cluster, and --into builds none";
         }
 
-        return new Invocation.Restore(new RestoreOptions(result.GetRequiredValue(_from), node.DataDirectory, node.LogDirectory, node.Advertise)
+        if ((problem ?? ofPutBack) is { } wrong)
         {
+            return new Invocation.Refuse(wrong);
+        }
+
+        // A variable or a file names the directory of a running node, whose disk a scratch copy must not fill unasked.
+        var data = order is not null && result.GetResult(_flags.Data) is not { Implicit: false } ? Path.GetTempPath() : node.DataDirectory;
+        return new Invocation.Restore(new RestoreOptions(result.GetRequiredValue(_from), data, node.LogDirectory, node.Advertise)
+        {
+            PutBack = order,
+            IsOfOneShard = result.GetValue(_putBack.OneShard),
             WriteBufferBytes = node.WriteBufferBytes,
             Compresses = result.GetValue(_flags.Compression),
             ToTimeMs = toTime is null ? null : timeMs,

@@ -1,4 +1,5 @@
 using KvNode.Archive.Stores;
+using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 
 namespace KvNode.Server.Options;
@@ -42,6 +43,12 @@ internal sealed record RestoreOptions(string From, string DataDirectory, string 
 
     /// <summary><c>--detach</c>: a shard becomes a cluster of its own.</summary>
     public bool Detaches { get; init; }
+
+    /// <summary><c>--into</c> with its flags; null: the restore builds a new cluster. Otherwise it makes its scratch directory in <see cref="DataDirectory"/>.</summary>
+    public PutBackOrder? PutBack { get; init; }
+
+    /// <summary><c>--one-shard</c>: the keys of one shard are enough for <see cref="PutBack"/>.</summary>
+    public bool IsOfOneShard { get; init; }
 
     public int WriteBufferBytes { get; init; } = (int)Limits.WriteBufferBytes.Default;
 

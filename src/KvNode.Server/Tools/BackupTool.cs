@@ -27,7 +27,7 @@ internal static class BackupTool
         }
 
         CheckTool.RequireDirectory(Path.GetDirectoryName(path)!);
-        using var client = Open(server);
+        using var client = RespClient.OpenWithAdvice(server);
         using var folder = new DirectoryStore(Path.GetDirectoryName(path)!);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, DeleteDraft);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, DeleteDraft);
@@ -43,19 +43,6 @@ internal static class BackupTool
         return backup.IsCurrent ? ExitCodes.Ok : ExitCodes.Stale;
 
         void DeleteDraft(PosixSignalContext _) => folder.DeleteDraftsOf(Path.GetFileName(path));
-    }
-
-    /// <exception cref="IOException">There is no server, or it refuses the login.</exception>
-    public static RespClient Open(ServerAddress server)
-    {
-        try
-        {
-            return RespClient.Open(server);
-        }
-        catch (ServerException e) when (e.NeedsPassword)
-        {
-            throw new IOException($"{e.Message} Set REDISCLI_AUTH to the password, or write the address as redis://USER:PASSWORD@{server}", e);
-        }
     }
 
     /// <summary>Writes the node's state to the draft, and verifies it. The connection ends with that.</summary>

@@ -39,7 +39,7 @@ internal sealed class ShardsBackupTool(DirectoryStore folder, TextWriter output)
     /// <returns>The members of each shard, its leader first. All have the same login.</returns>
     private static ServerAddress[][] ShardsAt(ServerAddress server)
     {
-        using var client = BackupTool.Open(server);
+        using var client = RespClient.OpenWithAdvice(server);
         var shards = client.Ask("CLUSTER", "SHARDS");
         return shards.IsError ? throw new IOException($"{server} does not name its shards: {shards}. Name the data port of a shard's node")
             : Array.ConvertAll(shards.Items, shard => Array.ConvertAll(shard.Items[^1].Items, node => server with

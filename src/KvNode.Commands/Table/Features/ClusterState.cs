@@ -131,6 +131,9 @@ internal sealed class ClusterState
     /// <summary>Hears that a client of this node has deleted many keys, and how. Apply thread.</summary>
     public Action<ClientInfo, string>? MassDeleted { get; set; }
 
+    /// <summary>Hears of each PDEL and flush. Only a restore listens.</summary>
+    public Action<Wipe>? Wiping { get; set; }
+
     /// <summary>Hears the name of a key that <c>ts-compaction-policy</c> could not create, because it exists. Apply thread.</summary>
     public Action<byte[]>? PolicyRuleSkipped { get; set; }
 

@@ -14,6 +14,9 @@ internal sealed class VerifiedBackup
 {
     private const int CopyBytes = 256 * 1024;
 
+    // The store needs about so much for a key or an item, beside its name and its value.
+    private const int RecordBytes = 32;
+
     private readonly Func<Stream> _open;
     private readonly long _bytes;
     private readonly InstallManifest _manifest;
@@ -48,7 +51,7 @@ internal sealed class VerifiedBackup
             TakesFirstFormat = true,
         };
         (ClockMs, Steps) = (header.ClockMs, CommittedLog.StepsIn(engineState));
-        ReadToEnd(reader);
+        StateBytes = ReadToEnd(reader);
     }
 
     /// <summary>The last entry in it.</summary>
@@ -56,6 +59,9 @@ internal sealed class VerifiedBackup
 
     /// <summary>The cluster's time at that entry.</summary>
     public long ClockMs { get; }
+
+    /// <summary>About the size of a store with this state.</summary>
+    public long StateBytes { get; }
 
     /// <summary>The newest steps of the clock up to that entry.</summary>
     public ClockSteps Steps { get; }
@@ -80,7 +86,7 @@ internal sealed class VerifiedBackup
         try
         {
             using var reader = new SnapshotReader(state, DataTypes.Layouts);
-            ReadToEnd(reader);
+            _ = ReadToEnd(reader);
         }
         catch (SnapshotFormatException e)
         {
@@ -103,12 +109,21 @@ internal sealed class VerifiedBackup
         install.Commit();
     }
 
-    private static void ReadToEnd(SnapshotReader reader)
+    /// <summary>The last step verifies all.</summary>
+    /// <returns>The <see cref="StateBytes"/>.</returns>
+    private static long ReadToEnd(SnapshotReader reader)
     {
+        var bytes = 0L;
         while (reader.MoveNext())
         {
-            // The last step verifies all.
+            bytes += RecordBytes + reader.Key.Length + (reader.ItemCount == 0 ? reader.ValueLength : 0);
+            while (reader.ItemCount > 0 && reader.MoveNextItem())
+            {
+                bytes += RecordBytes + reader.ItemName.Length + reader.ValueLength;
+            }
         }
+
+        return bytes;
     }
 
     private sealed class CountedInput(Stream input, RestoreProgress progress) : InputStream

@@ -10,15 +10,21 @@ namespace KvNode.Server.Tools;
 /// <summary>An archive as the source of a restore: finds the backup and the entries that lead to the wanted moment, and verifies them.</summary>
 internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) : IRestoreSource
 {
-    private readonly KeyedStore _store = new(ObjectStore.Open(options.From, options.Addressing, output), BackupKeyFile.Read(options.KeyFile))
-    {
-        AllowsUnencrypted = options.AllowsUnencrypted,
-    };
+    private readonly KeyedStore _store = OpenStore(options, output);
 
     // --to-time by the cluster's time.
     private long? _toMs;
+    private RestorePlan? _plan;
 
-    public RestorePlan Verify()
+    public static KeyedStore OpenStore(RestoreOptions options, TextWriter output) =>
+        new(ObjectStore.Open(options.From, options.Addressing, output), BackupKeyFile.Read(options.KeyFile)) { AllowsUnencrypted = options.AllowsUnencrypted };
+
+    /// <summary>A second call reads nothing.</summary>
+    public RestorePlan Verify() => _plan ??= Plan();
+
+    public void Dispose() => _store.Dispose();
+
+    private RestorePlan Plan()
     {
         var history = Choose();
         output.WriteLine($"history {history.Id} has {history.Coverage}");
@@ -41,18 +47,17 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
                 $"{_store.Location}/{ClockNote.NameIn(history.Id)} lacks a step of the cluster's clocks, so --to-time cannot find the moment. Use --before-entry");
         }
 
-        var last = VerifyEntries(history, backup, options.BeforeEntry - 1 ?? range.Last);
+        var (last, logBytes) = VerifyEntries(history, backup, options.BeforeEntry - 1 ?? range.Last);
         output.WriteLine($"verified the backup of entry {backup.Position} and {last - backup.Position.Index} later entries");
         return new RestorePlan(verified)
         {
             LastIndex = last,
             Entries = history.EntriesAfter(backup, last),
+            LogBytes = logBytes,
             History = history,
             OldClusterMs = Histories.LatestMsOfFamily(history),
         };
     }
-
-    public void Dispose() => _store.Dispose();
 
     private History Choose()
     {
@@ -132,11 +137,12 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
     }
 
     /// <param name="end">The last entry that may be wanted.</param>
-    /// <returns>The last entry that is wanted.</returns>
-    private ulong VerifyEntries(History history, FullBackup backup, ulong end)
+    /// <returns>The last entry that is wanted, and the <see cref="RestorePlan.LogBytes"/>.</returns>
+    private (ulong Last, long Bytes) VerifyEntries(History history, FullBackup backup, ulong end)
     {
         var (first, last) = (backup.Position.Index, backup.Position.Index);
         var progress = new RestoreProgress(output, "verifying the log", (long)(end - first), "entries");
+        var bytes = 0L;
         var isSkipOpen = options.SkippedEntry != default;
         try
         {
@@ -144,6 +150,7 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
             {
                 isSkipOpen &= entry.Id != options.SkippedEntry;
                 last = entry.Id.Index;
+                bytes += entry.Payload.Length;
                 progress.Note((long)(last - first));
             }
         }
@@ -152,7 +159,7 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
             throw new InvalidDataException($"{e.Message}. --before-entry {last + 1} restores the state before the damage", e);
         }
 
-        return isSkipOpen ? throw NothingToSkip() : last;
+        return isSkipOpen ? throw NothingToSkip() : (last, bytes);
     }
 
     private MomentNotFoundException NothingToSkip() =>

@@ -9,24 +9,19 @@ namespace KvNode.Server.Tools;
 /// <summary>A <c>state.bin</c> as the source of a restore. It stays open, so it may belong to another user than the node's.</summary>
 internal sealed class BackupFile(FileStream file, RestoreOptions options, TextWriter output) : IRestoreSource
 {
+    /// <summary>False: there is no such file, but perhaps an archive.</summary>
+    public static bool IsMeant(string from) => from == "-" || File.Exists(PathOf(from));
+
     /// <summary>Opens the file, the one in a backup's directory, or standard input.</summary>
-    /// <returns>Null: there is no such file, but perhaps an archive.</returns>
-    public static BackupFile? TryOpen(RestoreOptions options, TextWriter output)
+    public static BackupFile Open(RestoreOptions options, TextWriter output)
     {
-        var path = options.From;
-        if (path == "-")
+        if (options.From == "-")
         {
             using var input = Console.OpenStandardInput();
             return new BackupFile(ParseSnapshot.Spool(input), options, output);
         }
 
-        path = Directory.Exists(path) ? Path.Combine(path, SnapshotDirectory.StateFileName) : path;
-        if (!File.Exists(path))
-        {
-            return null;
-        }
-
-        var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
+        var file = new FileStream(PathOf(options.From), FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
         if (file.CanSeek)
         {
             return new BackupFile(file, options, output);
@@ -63,6 +58,8 @@ internal sealed class BackupFile(FileStream file, RestoreOptions options, TextWr
     }
 
     public void Dispose() => file.Dispose();
+
+    private static string PathOf(string from) => Directory.Exists(from) ? Path.Combine(from, SnapshotDirectory.StateFileName) : from;
 
     private Rewound Rewind()
     {

@@ -21,6 +21,9 @@ internal sealed record RestorePlan(VerifiedBackup Backup)
     /// <summary>The entries behind the backup, up to <see cref="LastIndex"/>.</summary>
     public IEnumerable<LoggedEntry> Entries { get; init; } = [];
 
+    /// <summary>The length of the payloads of these entries.</summary>
+    public long LogBytes { get; init; }
+
     /// <summary>Null: the source is one backup.</summary>
     public History? History { get; init; }
 

@@ -19,9 +19,19 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
     /// <summary>For tests: sees the store at the restored moment, before the new cluster's first entries.</summary>
     public Action<Store>? Replayed { get; init; }
 
+    public static IRestoreSource OpenSource(RestoreOptions options, TextWriter output) =>
+        BackupFile.IsMeant(options.From) ? BackupFile.Open(options, output) : new ArchiveSource(options, output);
+
     /// <returns>The process's exit code.</returns>
     public int Run()
     {
+        if (options.PutBack is { } order)
+        {
+            using var past = new PastState(options, order, output);
+            TransferFeatures.PutBack(order, past, output);
+            return ExitCodes.Ok;
+        }
+
         if (options.IsOfAllShards)
         {
             return new ShardsRestoreTool(options, Time, output).Run();
@@ -29,7 +39,7 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
 
         using var target = new RestoreTarget(options.DataDirectory, options.LogDirectory);
         target.RequireUnused();
-        using var source = (IRestoreSource?)BackupFile.TryOpen(options, output) ?? new ArchiveSource(options, output);
+        using var source = OpenSource(options, output);
 
         // Root often starts this tool, and another user the node.
         if (Directory.Exists(options.DataDirectory))
@@ -41,11 +51,7 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         target.Begin();
         try
         {
-            var stops = FindStops(plan, target);
-            using var state = new RestoredState(options, target, plan.Backup, output);
-            Replay(state, plan, stops);
-            Replayed?.Invoke(state.Store);
-            RequireChosenShard(plan, state.Standing);
+            using var state = Build(plan, target);
             WarnOfLaterSlots(plan, state.Store);
             var living = LivingOriginal(plan, state.Standing);
             var report = state.BeginCluster(plan, Time.GetUtcNow().ToUnixTimeMilliseconds(), forgotten: [], yielded: SlotSet.Empty, living);
@@ -64,6 +70,26 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         }
 
         return ExitCodes.Ok;
+    }
+
+    /// <summary>Installs the backup, and replays the entries.</summary>
+    /// <param name="target">It has begun.</param>
+    public RestoredState Build(RestorePlan plan, RestoreTarget target)
+    {
+        var stops = FindStops(plan, target);
+        var state = new RestoredState(options, target, plan.Backup, output);
+        try
+        {
+            Replay(state, plan, stops);
+            Replayed?.Invoke(state.Store);
+            RequireChosenShard(plan, state.Standing);
+            return state;
+        }
+        catch
+        {
+            state.Dispose();
+            throw;
+        }
     }
 
     /// <returns>Null: the loads of the restore give the cluster's stops.</returns>

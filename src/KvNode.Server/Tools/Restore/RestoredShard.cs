@@ -14,7 +14,8 @@ internal sealed record SlotClaim(RestoredShard Shard, SlotSet Slots, ulong Epoch
 /// <summary>One shard of <c>kvnode restore --all-shards</c>. Its store is open only during a call, so many shards need the memory of one.</summary>
 /// <param name="options">Name its history, the moment and its directories.</param>
 /// <param name="commonMs">No other shard is restored to an earlier moment.</param>
-internal sealed class RestoredShard(RestoreOptions options, long commonMs, TextWriter output) : IDisposable
+/// <param name="ofMoment">The source that these options name. The caller owns it.</param>
+internal sealed class RestoredShard(RestoreOptions options, ArchiveSource ofMoment, long commonMs, TextWriter output) : IDisposable
 {
     // A move is refused between clocks that differ by more than a second.
     private const int HandOverWindowMs = 5000;
@@ -27,7 +28,7 @@ internal sealed class RestoredShard(RestoreOptions options, long commonMs, TextW
     /// <summary>Null: the cluster was no shard at that moment.</summary>
     public ShardStanding? Standing { get; private set; }
 
-    /// <summary>As it was listed for the last <see cref="Replay"/>. Its store is closed.</summary>
+    /// <summary>As it was listed for the last <see cref="Replay"/>.</summary>
     public History History => _plan!.History!;
 
     /// <summary>The last entry of the state.</summary>
@@ -38,12 +39,15 @@ internal sealed class RestoredShard(RestoreOptions options, long commonMs, TextW
     /// <summary>Its slots, and those that it has handed over in the last seconds.</summary>
     public List<SlotClaim> Claims { get; } = [];
 
+    /// <inheritdoc cref="RestoredState.Wipes"/>
+    public RecentWipes Wipes { get; private set; } = new([]);
+
     /// <summary>Builds the state, also anew. No node starts on it yet.</summary>
     /// <param name="beforeEntry">Null: it goes to the moment.</param>
     public void Replay(ulong? beforeEntry = null)
     {
-        using var source = new ArchiveSource(beforeEntry is null ? options : options with { ToTimeMs = null, BeforeEntry = beforeEntry }, output);
-        _plan = source.Verify();
+        using var earlier = beforeEntry is null ? null : new ArchiveSource(options with { ToTimeMs = null, BeforeEntry = beforeEntry }, output);
+        _plan = (earlier ?? ofMoment).Verify();
         _target?.Dispose();
         _target = new RestoreTarget(options.DataDirectory, options.LogDirectory);
         _target.Begin();
@@ -53,13 +57,17 @@ internal sealed class RestoredShard(RestoreOptions options, long commonMs, TextW
         state.Replay(_plan, entry => Follow(state, entry.Id.Index, isRecent: History.Clock.WallOf(entry.TimeMs) >= commonMs - HandOverWindowMs));
         state.Checkpoint();
         Standing = state.Standing;
+        Wipes = state.Wipes;
         Claims.AddRange([new(this, Table.SlotsIn(SlotState.Served), Table.Epoch), new(this, Table.SlotsIn(SlotState.Sealed), Standing?.SealEpoch ?? 0)]);
     }
+
+    /// <summary>Opens the state of the last <see cref="Replay"/> again.</summary>
+    public RestoredState Open() => new(options, _target!, backup: null, output);
 
     /// <inheritdoc cref="RestoredState.BeginCluster"/>
     public string BeginCluster(long nowMs, ulong[] forgotten, SlotSet yielded, HistoryId? living)
     {
-        using var state = new RestoredState(options, _target!, backup: null, output);
+        using var state = Open();
         return state.BeginCluster(_plan!, nowMs, forgotten, yielded, living);
     }
 

@@ -32,6 +32,8 @@ internal sealed class RestoredState : IDisposable
     public RestoredState(RestoreOptions options, RestoreTarget target, VerifiedBackup? backup, TextWriter output)
     {
         (_options, _target, _output) = (options, target, output);
+        Wipes = new RecentWipes(options.PutBack?.Rules.Only ?? []);
+        _executor.State.Wiping = Wipes.Add;
         Store = Store.Open(target.DataDirectory, new StoreOptions
         {
             Compresses = options.Compresses,
@@ -57,6 +59,12 @@ internal sealed class RestoredState : IDisposable
 
     /// <summary>Null: the state is not that of a shard.</summary>
     public ShardStanding? Standing => ShardFeature?.Standing;
+
+    /// <summary>The slots whose keys this state has. A hand-over that is not over leaves them to its source.</summary>
+    public SlotSet Slots => SlotTable.Of(Store) is { } table ? table.SlotsIn(SlotState.Served).Union(table.SlotsIn(SlotState.Sealed)) : SlotSet.All;
+
+    /// <summary>The last PDELs and flushes of the replay that concern the keys of <c>--only</c>.</summary>
+    public RecentWipes Wipes { get; }
 
     private IRestoredShard? ShardFeature => _executor.State.Features.OfType<IRestoredShard>().SingleOrDefault();
 
@@ -99,7 +107,7 @@ internal sealed class RestoredState : IDisposable
         List<string> switchedOff = [];
         _executor.State.Feature<NewCluster>().SwitchedOff = switchedOff.Add;
         var (last, lastMs, shard) = (Store.Status, Store.ClockMs, Standing);
-        var slots = SlotTable.Of(Store) is { } table ? table.SlotsIn(SlotState.Served).Union(table.SlotsIn(SlotState.Sealed)).Except(yielded) : SlotSet.All;
+        var slots = Slots.Except(yielded);
         var jump = new RevisionJump(nowMs, Math.Max(plan.OldClusterMs, lastMs), plan.History is { } old ? new ClockOffset(old.Clock.OffsetMs) : Store.ClockOffset);
         var heldBy = living is null ? null : living == plan.History?.Id ? string.Join(" or ", shard!.Members) : $"an address of history {living}";
         List<byte[]> further = shard is null ? [] : [.. ShardFeature!.FirstWrites(forgotten, yielded, _options.Detaches, heldBy)];

@@ -1,0 +1,144 @@
+using System.Text;
+using KvNode.Archive;
+using KvNode.Archive.Format;
+using KvNode.Archive.Reading;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
+using KvNode.Server.Hosting;
+using KvNode.Server.Options;
+using KvNode.Storage;
+
+namespace KvNode.Server.Tools;
+
+/// <summary>The state of a cluster or of all its shards at an earlier time, in a scratch directory. <c>kvnode restore --into</c> takes its keys from it.</summary>
+/// <remarks>It has all keys, and not only the wanted ones. The log holds scripts and not their effects, so a replay of one prefix would be wrong.</remarks>
+internal sealed class PastState(RestoreOptions options, PutBackOrder order, TextWriter output) : IPastState, IDisposable
+{
+    private readonly List<Part> _parts = [];
+    private readonly List<IDisposable> _owned = [];
+    private ScratchDirectory? _scratch;
+
+    public void Build()
+    {
+        _scratch = new ScratchDirectory(options.DataDirectory);
+        var inScratch = options with { DataDirectory = _scratch.Location, LogDirectory = _scratch.Location };
+        if (Directory.Exists(options.From) && Directory.GetFiles(options.From, "shard-*.bin") is [_, ..] files)
+        {
+            BuildEach([.. files.Select(file => inScratch with { From = file })]);
+        }
+        else if (!TryBuildShards(inScratch))
+        {
+            BuildEach([inScratch]);
+        }
+
+        RequireAllSlots();
+        if (options.ToTimeMs is { } timeMs && RecentWipes.FindTorn(_parts.ConvertAll(static part => (part.Wipes, part.Slots)), _parts[0].Rule, timeMs) is { } torn)
+        {
+            throw new MomentNotFoundException(torn);
+        }
+
+        if (RecentWipes.DescribeLast(_parts.ConvertAll(static part => part.Wipes)) is { } last)
+        {
+            output.WriteLine($"WARNING: {last}");
+        }
+    }
+
+    public void Visit(Action<Store, SlotSet> read)
+    {
+        foreach (var part in _parts)
+        {
+            using var state = part.Open();
+            read(state.Store, part.Slots);
+        }
+    }
+
+    public Action<long> BeginProgress(string step, long keys) => new RestoreProgress(output, step, keys, "keys").Note;
+
+    public void Dispose()
+    {
+        _owned.ForEach(static owned => owned.Dispose());
+        _scratch?.Dispose();
+    }
+
+    private void RequireRoom(List<RestorePlan> plans) => _scratch!.RequireRoom(plans.Sum(static plan =>
+        plan.Backup.StateBytes + Math.Min(plan.LogBytes, Math.Max(plan.Backup.StateBytes, Limits.ScratchLogBytesMax))));
+
+    /// <returns>False: the source is no archive of shards, the flags name one shard, or the cluster was standalone at that time.</returns>
+    private bool TryBuildShards(RestoreOptions inScratch)
+    {
+        if (!options.IsOfAllShards && (options is not { IsOfOneShard: false, BeforeEntry: null, SkippedEntry.Index: 0 } || !IsArchiveOfShards()))
+        {
+            return false;
+        }
+
+        var replay = new ShardsReplay(inScratch, output);
+        _owned.Add(replay);
+        var plans = replay.VerifyAll();
+        RequireRoom(plans);
+        if (!replay.TryRun(out var problem))
+        {
+            return plans.Count == 0 ? throw new MomentNotFoundException(problem) : false;
+        }
+
+        _parts.AddRange(replay.Shards.Select(shard => new Part(shard.Open, replay.SlotsOf(shard), shard.Table.Rule, shard.Wipes)));
+        output.WriteLine($"read {_parts.Count} shards as they were at {(options.IsToEnd ? "their ends" : Moment.Text(replay.Histories.TimeMs))}");
+        return true;
+    }
+
+    private bool IsArchiveOfShards()
+    {
+        if (BackupFile.IsMeant(options.From))
+        {
+            return false;
+        }
+
+        using var store = ArchiveSource.OpenStore(options, output);
+        return Histories.Named(store, options.History).Exists(history => ShardNote.TryRead(store, history) is not null);
+    }
+
+    /// <param name="sources">One history, or one file for each shard.</param>
+    private void BuildEach(List<RestoreOptions> sources)
+    {
+        var plans = sources.ConvertAll(source =>
+        {
+            var opened = RestoreTool.OpenSource(source, output);
+            _owned.Add(opened);
+            return opened.Verify();
+        });
+        RequireRoom(plans);
+        foreach (var (source, plan) in sources.Zip(plans))
+        {
+            var directory = Path.Combine(source.DataDirectory, $"state-{_parts.Count}");
+            var target = new RestoreTarget(directory, directory);
+            _owned.Add(target);
+            target.Begin();
+            using var state = new RestoreTool(source, output).Build(plan, target);
+            state.Checkpoint();
+            if (_parts.Exists(part => part.Slots.Overlaps(state.Slots)))
+            {
+                throw new MomentNotFoundException($"'{source.From}' has slots of another file in its directory, so these files are not of one backup");
+            }
+
+            _parts.Add(new Part(() => new RestoredState(source, target, backup: null, output), state.Slots, SpreadRule.Of(state.Store), state.Wipes));
+            output.WriteLine($"read the keys as they were after entry {plan.LastIndex}, {Moment.OfState(state.Store.ClockOffset.ToWall(state.Store.ClockMs))}");
+        }
+    }
+
+    /// <summary>The keys of one shard must not pass for all keys of a prefix.</summary>
+    private void RequireAllSlots()
+    {
+        var rule = _parts[0].Rule;
+
+        // The anchor shard has all other databases.
+        var missing = order.Rules.Only.Aggregate(rule.Slots.Except(SlotSet.All), (slots, prefix) => slots.Union(rule.SlotsOfPrefix(0, Encoding.UTF8.GetBytes(prefix))));
+        missing = _parts.Aggregate(missing, static (slots, part) => slots.Except(part.Slots));
+        if (!missing.IsEmpty && !options.IsOfOneShard)
+        {
+            throw new OneShardException($"this state lacks the slots {missing}, which other shards had, so only a part of the keys would come back. "
+                + "Give the archive with --to-time, or the directory of 'kvnode backup --all-shards'. --one-shard accepts the part");
+        }
+    }
+
+    /// <summary>One shard, or a standalone cluster.</summary>
+    private sealed record Part(Func<RestoredState> Open, SlotSet Slots, SpreadRule Rule, RecentWipes Wipes);
+}

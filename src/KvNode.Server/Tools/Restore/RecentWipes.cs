@@ -1,0 +1,67 @@
+using System.Text;
+using KvNode.Archive;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
+using KvNode.Storage;
+
+namespace KvNode.Server.Tools;
+
+/// <summary>The last PDELs and flushes of one shard's replay that may have deleted keys with some prefixes.</summary>
+/// <remarks><c>kvnode log</c> shows the time of a deletion, and a restore to that very time includes the deletion. Over shards it may include only a part,
+/// because each shard has a line with a time of its own. The operator would then get a part of the keys back, and believe that these are all.</remarks>
+internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
+{
+    private readonly byte[][] _prefixes = [.. prefixes.Select(Encoding.UTF8.GetBytes)];
+
+    // The deletions within Limits.WipeSpanMilliseconds of the newest one, oldest first.
+    private readonly Queue<Wipe> _wipes = new();
+
+    /// <summary>Finds a deletion that has reached only some of its shards at the moment.</summary>
+    /// <returns>For people; null: there is none.</returns>
+    public static string? FindTorn(List<(RecentWipes Wipes, SlotSet Slots)> shards, SpreadRule rule, long momentMs)
+    {
+        foreach (var wipe in shards.SelectMany(static shard => shard.Wipes._wipes).Where(wipe => wipe.WallMs > momentMs - Limits.WipeSpanMilliseconds))
+        {
+            var slots = rule.SlotsOfPrefix(wipe.Command == "FLUSHALL" ? 0 : wipe.Database, PrefixOf(wipe));
+            if (shards.Exists(shard => shard.Slots.Overlaps(slots) && !shard.Wipes._wipes.Any(other => AreAlike(wipe, other))))
+            {
+                return Describe(wipe, shards.Select(static shard => shard.Wipes), "has reached only some shards at this time, so a part of its keys would be missing");
+            }
+        }
+
+        return null;
+    }
+
+    /// <returns>For people; null: the replay has met no such deletion.</returns>
+    public static string? DescribeLast(List<RecentWipes> shards) => shards.SelectMany(static shard => shard._wipes).MaxBy(static wipe => wipe.WallMs) is { } last
+        ? Describe(last, shards, "is part of the restored state, so its keys do not come back")
+        : null;
+
+    public void Add(Wipe wipe)
+    {
+        var deleted = PrefixOf(wipe);
+        if (!Array.Exists(_prefixes, prefix => prefix.AsSpan().StartsWith(deleted) || deleted.AsSpan().StartsWith(prefix)))
+        {
+            return;
+        }
+
+        _wipes.Enqueue(wipe);
+        while (_wipes.Peek().WallMs < wipe.WallMs - Limits.WipeSpanMilliseconds)
+        {
+            _ = _wipes.Dequeue();
+        }
+    }
+
+    private static byte[] PrefixOf(Wipe wipe) => KeyPattern.PrefixOf(wipe.Pattern);
+
+    private static bool AreAlike(Wipe first, Wipe second) => first.Command == second.Command && first.Pattern.AsSpan().SequenceEqual(second.Pattern);
+
+    private static string Describe(Wipe wipe, IEnumerable<RecentWipes> shards, string effect)
+    {
+        var firstMs = shards.SelectMany(static shard => shard._wipes)
+            .Where(other => AreAlike(wipe, other) && other.WallMs > wipe.WallMs - Limits.WipeSpanMilliseconds)
+            .Min(static other => other.WallMs);
+        var pattern = wipe.Pattern is null ? "" : $" '{PrintableText.Of(Encoding.UTF8.GetString(wipe.Pattern))}'";
+        return $"the {wipe.Command}{pattern} of {Moment.Text(firstMs)} {effect}. To undo it, use --to-time {Moment.Text(firstMs - 1)}";
+    }
+}

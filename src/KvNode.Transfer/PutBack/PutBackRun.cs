@@ -1,0 +1,112 @@
+using System.Text;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
+using KvNode.Storage;
+using KvNode.Transfer.Sync;
+
+namespace KvNode.Transfer.PutBack;
+
+/// <summary><c>kvnode restore --into</c>: puts the keys with some prefixes from an earlier state into a running cluster.</summary>
+/// <remarks>It keeps no checkpoint, because a second run finds the keys of the first one, and leaves them.</remarks>
+internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
+{
+    private readonly SyncRules _rules = SyncOptions.Of(order.Rules, source: null, order.Target).Rules;
+    private readonly PutBackTally _tally = new(order);
+
+    // No prefix here begins with another one, so no key is walked twice.
+    private readonly byte[][] _prefixes =
+    [
+        .. order.Rules.Only.Distinct(StringComparer.Ordinal)
+            .Where(prefix => !order.Rules.Only.Any(other => other.Length < prefix.Length && prefix.StartsWith(other, StringComparison.Ordinal)))
+            .Select(Encoding.UTF8.GetBytes),
+    ];
+
+    /// <summary>Returns only if each key is back, exists or has expired. It writes nothing before the whole state is built.</summary>
+    /// <exception cref="FileNotFoundException">The state has no key with one of the prefixes.</exception>
+    /// <exception cref="IOException">The target has failed, or has refused a key.</exception>
+    /// <exception cref="UnauthorizedAccessException">The target's user lacks a right.</exception>
+    public void Run(IPastState past)
+    {
+        using var target = new PutBackTarget(order.Target);
+        target.Probe();
+        past.Build();
+        var total = CountKeys(past);
+        var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
+        try
+        {
+            using var writer = new PutBackWriter(order, _rules, target, _tally);
+            Walk(past, (view, key) =>
+            {
+                if (_rules.Keys.Has(key))
+                {
+                    writer.Add(view, key);
+                    note(_tally.Total);
+                }
+            });
+            writer.Flush();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException && !order.IsDryRun)
+        {
+            output.WriteLine($"NOT COMPLETE: {PutBackTally.Keys(total - _tally.Total + _tally[KeyOutcome.Refused])} of {total} may still be missing. "
+                + "Remove the cause, and run the same command again");
+            throw;
+        }
+
+        Invariant.Check(_tally.Total == total, "each key has one outcome");
+        _tally.Report(output);
+        if (_tally[KeyOutcome.Refused] > 0)
+        {
+            throw new IOException($"not complete: {order.Target} has refused {PutBackTally.Keys(_tally[KeyOutcome.Refused])}");
+        }
+    }
+
+    private static bool LooksLikePattern(string prefix) => prefix.AsSpan().ContainsAny("*?[");
+
+    /// <summary>A mistyped prefix beside a right one must not pass in silence, and neither must an exception that was meant as a pattern.</summary>
+    private long CountKeys(IPastState past)
+    {
+        var unmatched = order.Rules.Only.Concat(order.Rules.Except.Where(LooksLikePattern)).Select(static text => (Text: text, Bytes: Encoding.UTF8.GetBytes(text))).ToList();
+        var total = 0L;
+        Walk(past, (view, key) =>
+        {
+            total += _rules.Keys.Has(key) ? 1 : 0;
+            _ = unmatched.RemoveAll(prefix => key.AsSpan().StartsWith(prefix.Bytes));
+        });
+        if (unmatched is [var (first, _), ..])
+        {
+            var hint = LooksLikePattern(first) ? "This is a prefix and no pattern: only a * at its end has a meaning"
+                : "Check the prefix, and choose a time before the deletion, which 'kvnode log' shows";
+            throw new FileNotFoundException($"no key began with '{PrintableText.Of(first)}' at that time, so nothing was put back. {hint}");
+        }
+
+        return total > 0 ? total : throw new FileNotFoundException("--except leaves out all keys of --only, so nothing was put back");
+    }
+
+    /// <summary>Goes over the keys with the prefixes as they were then, also those that have expired since.</summary>
+    private void Walk(IPastState past, Action<StoreReadView, byte[]> take) => past.Visit((store, slots) =>
+    {
+        List<int> databases;
+        using (var view = store.OpenView())
+        {
+            databases = view.ListDatabases();
+        }
+
+        var rule = SpreadRule.Of(store);
+        foreach (var (database, prefix) in databases.SelectMany(_ => _prefixes, static (database, prefix) => (database, prefix)))
+        {
+            // The cursor keeps the state's time, while the writer moves that of the view.
+            using var view = store.OpenView();
+            view.Database = database;
+            var end = KeyRange.EndOf(prefix);
+            using var keys = view.Scan(new KeyRange { Start = prefix, End = end, HasEnd = end is not null });
+            while (keys.MoveNext())
+            {
+                // During a move two shards store the keys of a slot.
+                if (slots.ContainsKey(rule, database, keys.Key))
+                {
+                    take(view, keys.Key.ToArray());
+                }
+            }
+        }
+    });
+}

@@ -1,0 +1,179 @@
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Values;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+using KvNode.Transfer.Sync;
+
+namespace KvNode.Transfer.PutBack;
+
+/// <summary>Brings keys of a view to the target, most of them in pipelines of RESTORE. Each key appears whole, and the target itself decides whether it exists.</summary>
+/// <remarks>A dry run sends EXISTS instead. Each method throws if no further key can be expected to pass, as after <c>-OOM</c> or <c>-NOPERM</c>.</remarks>
+internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBackTarget target, PutBackTally tally) : IDisposable
+{
+    private readonly RespWriter _payload = new() { BytesMax = target.PayloadBytesMax };
+    private readonly List<Request> _batch = [];
+    private long _batchBytes;
+
+    // At the target, of all keys of the batch.
+    private int _database;
+
+    public void Dispose() => _payload.Dispose();
+
+    /// <param name="view">It has the key, unless that has expired since. Its time moves on to the target's.</param>
+    public void Add(StoreReadView view, byte[] key)
+    {
+        var database = rules.Databases.GetValueOrDefault(view.Database, view.Database);
+        if (database != _database || _batch.Count >= TransferLimits.PutBackBatchKeys || _batchBytes >= TransferLimits.PutBackBatchBytes)
+        {
+            Flush();
+            _database = database;
+        }
+
+        var name = rules.Keys.NameOf(key).ToArray();
+        if (!IsAlive(view, key, out var info))
+        {
+            tally.Add(KeyOutcome.Expired, database, name);
+        }
+        else if (info.Kind != ValueKind.String && view.IsFeed(key))
+        {
+            tally.Add(KeyOutcome.Feed, database, name);
+        }
+        else if (order.IsDryRun)
+        {
+            Queue(Exists(name));
+        }
+        else if (TryDump(view, key, info.Kind))
+        {
+            var time = CommandNumbers.Text(info.ExpireAtMs == 0 ? 0 : view.ClockOffset.ToWall(info.ExpireAtMs));
+            byte[][] words = [[.. "RESTORE"u8], name, time, _payload.Written.ToArray(), [.. "ABSTTL"u8]];
+            Queue(new Request(name, CommandArgs.Encode(order.Replaces ? [.. words, [.. "REPLACE"u8]] : words)));
+        }
+        else
+        {
+            WriteByCommands(view, key, name);
+        }
+    }
+
+    /// <summary>Sends the keys that wait, and counts them.</summary>
+    public void Flush()
+    {
+        try
+        {
+            target.Run(_database, _batch);
+        }
+        finally
+        {
+            // Also after a failure, the report counts each key that has its answer.
+            foreach (var request in _batch.Where(static request => request.Reply is { } reply && !IsFinal(reply)))
+            {
+                Count(request.Key, request.Reply!, existingIs: "1");
+            }
+        }
+
+        _batch.ForEach(request => ThrowIfFinal(request.Key, request.Reply!));
+        _batch.Clear();
+        _batchBytes = 0;
+    }
+
+    private static Request Exists(byte[] name) => new(name, CommandArgs.Encode([.. "EXISTS"u8], name));
+
+    private static bool IsFinal(ServerReply reply) => reply.IsError && TargetError.KindOf(reply.ToString()) is TargetErrorKind.Final or TargetErrorKind.Elsewhere;
+
+    /// <summary>A RESTORE with a time in the past would bring nothing, and with REPLACE it would delete the newer key.</summary>
+    private bool IsAlive(StoreReadView view, byte[] key, out KeyInfo info)
+    {
+        view.ShowTime(view.ClockOffset.FromWall(target.NowMs));
+        return view.TryGetInfo(key, out info);
+    }
+
+    private void Queue(Request request)
+    {
+        _batch.Add(request);
+        _batchBytes += request.Commands.Length;
+    }
+
+    /// <returns>False: the payload would be too long, would lack the rules of a time series, or could be misread by a Redis.</returns>
+    private bool TryDump(KeyspaceView view, byte[] key, ValueKind kind)
+    {
+        _payload.Reset();
+        try
+        {
+            var type = DataType.Of(kind);
+            return !type.HasLinks(view, key) && type.Rdb?.RefusalOfLength(view, key, _payload.BytesMax) is null
+                && ValueDump.TryWrite(_payload, view, key, kind) && ValueDump.RefusalOf(view, key, kind) is null;
+        }
+        catch (ReplyTooLargeException)
+        {
+            return false;
+        }
+    }
+
+    private void WriteByCommands(StoreReadView view, byte[] key, byte[] name)
+    {
+        var reply = PutBackTarget.Unknown;
+        for (var left = TransferLimits.PutBackAttemptsMax; left > 0 && ReferenceEquals(reply, PutBackTarget.Unknown); left--)
+        {
+            if (!IsAlive(view, key, out var info))
+            {
+                tally.Add(KeyOutcome.Expired, _database, name);
+                return;
+            }
+
+            // This only saves the work. RENAMENX decides.
+            if (!order.Replaces && IsAtTarget(name))
+            {
+                tally.Add(KeyOutcome.Existing, _database, name);
+                return;
+            }
+
+            if (target.TransactionRefusal is { } refusal)
+            {
+                throw new UnauthorizedAccessException($"the large value of {PutBackTally.Describe(_database, name)} needs transactions: {refusal}");
+            }
+
+            using var draft = new DraftValue(target, _database, name);
+            reply = draft.Write(view, key, info, rules.Keys, order.Replaces);
+        }
+
+        ThrowIfFinal(name, reply);
+        if (ReferenceEquals(reply, PutBackTarget.Unknown))
+        {
+            tally.Add(KeyOutcome.Refused, _database, name, "failovers have interrupted each attempt, or its temporary key was deleted or evicted");
+            return;
+        }
+
+        Count(name, reply, existingIs: "0");
+    }
+
+    private bool IsAtTarget(byte[] name)
+    {
+        var question = Exists(name);
+        target.Run(_database, [question]);
+        return question.Reply!.ToString() == "1";
+    }
+
+    /// <param name="existingIs">The number by which the command says that the target has the key.</param>
+    private void Count(byte[] name, ServerReply reply, string existingIs)
+    {
+        var text = reply.ToString();
+        if (text == existingIs || text.StartsWith("BUSYKEY", StringComparison.Ordinal))
+        {
+            tally.Add(KeyOutcome.Existing, _database, name);
+        }
+        else
+        {
+            tally.Add(reply.IsError ? KeyOutcome.Refused : KeyOutcome.Written, _database, name, reply.IsError ? text : null);
+        }
+    }
+
+    private void ThrowIfFinal(byte[] name, ServerReply reply)
+    {
+        if (IsFinal(reply))
+        {
+            var message = $"{order.Target} refuses {PutBackTally.Describe(_database, name)}: {PrintableText.Of(reply.ToString())}";
+            throw reply.IsForbidden ? new UnauthorizedAccessException(message) : new IOException(message);
+        }
+    }
+}

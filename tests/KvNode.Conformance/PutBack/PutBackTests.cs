@@ -1,0 +1,286 @@
+using KvNode.Conformance.Front;
+using KvNode.Testing;
+using static KvNode.Conformance.SampleKeys;
+
+namespace KvNode.Conformance.PutBack;
+
+/// <summary><c>kvnode restore --into</c> with one node.</summary>
+public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixture>, IDisposable
+{
+    // An element in the middle of the long list, so some pieces have arrived before it.
+    private const string Middle = "the-middle";
+    private const int ListLength = 6001;
+
+    private readonly PutBackRig _rig = new();
+    private readonly RespClient _client = fixture.ConnectEmptied();
+
+    private int Port => fixture.Node.Port;
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _rig.Dispose();
+    }
+
+    [Fact]
+    public void ValuesOfAllTypesAndSizesComeBackWithTheirTimes()
+    {
+        AddSmall(Port);
+        AddFieldTimes(Port);
+        AddLarge(Port);
+        Run(Port, $"HPEXPIREAT long-hash {Far} FIELDS 1 f7; JSON.SET doc $ {{\"a\":[1,2]}}; JSON.SET long-doc $ \"{new string('j', 700_000)}\"; BF.ADD filter a");
+        Run(Port, "BF.RESERVE long-filter 0.001 1000000; BF.MADD long-filter a b; TS.ADD series 1 2 LABELS k v; TS.CREATE long-series ENCODING UNCOMPRESSED");
+        Run(Port, string.Join(';', Enumerable.Range(1, 40_000).Chunk(100).Select(static some => "TS.MADD" + string.Concat(some.Select(static i => $" long-series {i} {i}.5")))));
+        Run(Port, "SELECT 3; SET other 3");
+        Assert.Equal("+OK", _client.Text("SET", new byte[] { 0xFF, 0, 0xFF }, "bytes"));
+        const string Details = "PEXPIRETIME text; PEXPIRETIME long-text; PEXPIRETIME long-list; HPEXPIRETIME timed FIELDS 2 a b; HPEXPIRETIME long-hash FIELDS 2 f7 f8; "
+            + "XPENDING log g; XPENDING long-log g; TS.QUERYINDEX k=v; DBSIZE";
+        var details = _client.Ask(Details);
+        var file = _rig.BackUp(Port);
+
+        using var copy = NodeProcess.Start(_rig.Folder.Sub("copy"));
+        var keys = _client.Call("DBSIZE").Integer + 1;
+        Assert.EndsWith($"\n{keys} keys were put back, 0 exist and stay, 0 have expired.\n", _rig.Run(0, file, copy.Port, "--only", "*"), StringComparison.Ordinal);
+        Assert.StartsWith($"{keys} keys compared", Program(0, "compare", $"127.0.0.1:{Port}", $"127.0.0.1:{copy.Port}"), StringComparison.Ordinal);
+        using var client = copy.Connect();
+        client.Expect(Details, details);
+        Assert.Contains($"0 keys were put back, {keys} exist and stay", _rig.Run(0, file, copy.Port, "--only", "*"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void NewerKeysStayUnlessTheyAreToBeReplacedAndNothingIsDeleted()
+    {
+        AddLongList("shop:list");
+        Run(Port, "MSET shop:a old shop:b old shop:tmp:c old shopper old; FEED CREATE shop:feed job:");
+        var file = Path.Combine(fixture.Node.Options.DataDirectory, "dump.kvnode");
+
+        // The backup has both keys if they outlive it.
+        RedisServers.Until(() =>
+        {
+            Run(Port, "SET shop:brief old PX 3000; HSET shop:fields a 1; HPEXPIRE shop:fields 3000 FIELDS 1 a; RAFTSNAPSHOT");
+            return _client.Ask("EXISTS shop:brief shop:fields") == ":2";
+        });
+        _client.Until("EXISTS shop:brief shop:fields", ":0");
+        Run(Port, "FEED DROP shop:feed; PDEL shop*; MSET shop:b new shop:brief new shop:fields new shop:later new; RPUSH shop:list new");
+        string[] flags = ["--only", "shop:*", "--only", "shop:a", "--except", "shop:tmp:*"];
+        const string All = "MGET shop:a shop:b shop:brief shop:fields shop:later shop:tmp:c shopper; LLEN shop:list; EXISTS shop:feed";
+
+        var plan = _rig.Run(0, file, Port, [.. flags, "--dry-run"]);
+        Assert.Contains("missing now: 'shop:a'\nkept as they are now: 'shop:b', 'shop:list'\n", plan, StringComparison.Ordinal);
+        Assert.Contains("1 key would be put back, 2 exist and stay, 2 have expired, 1 feed is left out", plan, StringComparison.Ordinal);
+        Assert.Contains("3 keys would be put back, 2 of them over", _rig.Run(0, file, Port, [.. flags, "--dry-run", "--replace"]), StringComparison.Ordinal);
+        _client.Expect(All, "[nil, 'new', 'new', 'new', 'new', nil, nil] :1 :0");
+
+        Assert.Contains("1 key was put back, 2 exist and stay", _rig.Run(0, file, Port, flags), StringComparison.Ordinal);
+        _client.Expect(All, "['old', 'new', 'new', 'new', 'new', nil, nil] :1 :0");
+        Assert.Contains("3 keys were put back", _rig.Run(0, file, Port, [.. flags, "--replace"]), StringComparison.Ordinal);
+        _client.Expect(All, $"['old', 'old', 'new', 'new', 'new', nil, nil] :{ListLength} :0");
+    }
+
+    [Fact]
+    public void KeysAndTheRulesOfSeriesCanGetOtherNamesAndDatabases()
+    {
+        Run(Port, "SET m:text 1; TS.CREATE m:raw; TS.CREATE m:sum; TS.CREATERULE m:raw m:sum AGGREGATION sum 10; TS.ADD m:raw 1 2");
+        _ = _rig.Run(0, _rig.BackUp(Port), Port, "--only", "m:", "--rename", "m:=old:", "--database", "0=2");
+
+        // The sample 1 is in the rule's open bucket.
+        _client.Expect("SELECT 2; KEYS *; TS.ADD old:raw 2 3; TS.ADD old:raw 11 0", "+OK ['old:raw', 'old:sum', 'old:text'] :2 :11");
+        _client.ExpectMatch("TS.RANGE old:sum - +", @"^\[\[:0, .5.?\]\]$");
+        Assert.Contains("refuses database 99", _rig.Run(ExitCodes.InputOutput, _rig.BackUp(Port), Port, "--only", "m:", "--database", "0=99"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("ABSTTL", "shop:small")]
+    [InlineData(Middle, "shop:list")]
+    public void AClientThatWritesMeanwhileKeepsItsValue(string heldAt, string key)
+    {
+        var file = DeleteShop();
+        using var relay = new HoldingRelay(Port, heldAt);
+        using var tool = _rig.Start(file, relay.Port, "--only", "shop:");
+        relay.WhileHeld(() => _client.Expect($"SET {key} newer NX", "+OK"));
+        Assert.Equal(0, tool.WaitForExit(RedisServers.Patience));
+        Assert.Contains("1 key was put back, 1 exists and stays", tool.OutputText, StringComparison.Ordinal);
+        _client.Expect($"GET {key}; KEYS *", "'newer' ['shop:list', 'shop:small']");
+    }
+
+    [Theory]
+    [InlineData("PDEL shop:list~*")]
+    [InlineData("CLIENT KILL TYPE normal")]
+    public void ALargeValueBeginsAgainIfItsTemporaryKeyOrItsConnectionIsLost(string accident)
+    {
+        var file = DeleteShop();
+        using var relay = new HoldingRelay(Port, Middle);
+        using var tool = _rig.Start(file, relay.Port, "--only", "shop:");
+        relay.WhileHeld(() => _client.ExpectMatch(accident, "^:[1-9]"));
+        Assert.Equal(0, tool.WaitForExit(RedisServers.Patience));
+        _client.Expect("LLEN shop:list; PTTL shop:list; KEYS *", $":{ListLength} :-1 ['shop:list', 'shop:small']");
+    }
+
+    [Theory]
+    [InlineData(9)]
+    [InlineData(15)]
+    public void AKilledRunLeavesNothingForGoodAndCanBeRepeated(int signal)
+    {
+        var file = DeleteShop();
+        using var relay = new HoldingRelay(Port, Middle);
+        using var tool = _rig.Start(file, relay.Port, "--only", "shop:");
+        relay.WhileHeld(() =>
+        {
+            // Another run leaves the directory of a living one alone.
+            var own = Assert.Single(Directory.GetDirectories(_rig.Scratch));
+            _ = Program(0, "restore", file, "--only", "shop:", "--into", $"127.0.0.1:{Port}", "--data", _rig.Scratch, "--dry-run");
+            Assert.Equal([own], Directory.GetDirectories(_rig.Scratch));
+            tool.Signal(signal);
+            Assert.NotEqual(0, tool.WaitForExit(RedisServers.Patience));
+        });
+        Assert.Equal(signal == 9, Directory.Exists(_rig.Scratch));
+        var draft = Assert.Single(_client.Call("KEYS", "shop:list*").Texts());
+        Assert.InRange(_client.Call("PTTL", draft).Integer, 1, 120_000);
+        _client.Expect("EXISTS shop:list", ":0");
+
+        _ = _rig.Run(0, file, Port, "--only", "shop:");
+        _client.Expect("LLEN shop:list; GET shop:small", $":{ListLength} 'old'");
+    }
+
+    [Fact]
+    public void DirectoriesOfOthersStay()
+    {
+        var file = DeleteShop();
+        string[] others = [Path.Combine(_rig.Scratch, "kvnode-restore-0123456789abcdef"), Path.Combine(_rig.Scratch, "lmdb")];
+        Array.ForEach(others, static other => File.WriteAllText(Path.Combine(Directory.CreateDirectory(other).FullName, "mine"), ""));
+        var empty = Directory.CreateDirectory(_rig.Folder.Sub("empty")).FullName;
+        foreach (var place in (string[])[_rig.Scratch, empty])
+        {
+            _ = Program(0, "restore", file, "--only", "shop:", "--into", $"127.0.0.1:{Port}", "--data", place);
+        }
+
+        Assert.Equal(others, Directory.GetDirectories(_rig.Scratch).Order(StringComparer.Ordinal));
+        Assert.Empty(Directory.GetFileSystemEntries(empty));
+    }
+
+    [Fact]
+    public void TooLittleScratchSpaceIsAnErrorBeforeAnythingIsWritten()
+    {
+        AddLongList("other");
+        var file = DeleteShop();
+        var disk = Directory.CreateDirectory(_rig.Folder.Sub("disk")).FullName;
+        Tmpfs.Mount(disk, "2m");
+        try
+        {
+            var refusal = Program(ExitCodes.CannotCreate, "restore", file, "--only", "shop:small", "--into", $"127.0.0.1:{Port}", "--data", disk);
+            Assert.Matches(@"needs about 2\.\d+M of scratch space .* --data", refusal);
+            Assert.Empty(Directory.GetFileSystemEntries(disk));
+            _client.Expect("KEYS shop:*", "[]");
+        }
+        finally
+        {
+            _ = Tool.RunOk("umount", [disk]);
+        }
+    }
+
+    [Theory]
+    [InlineData(ExitCodes.NoInput, "no key began with 'shpo:'", "--only shop: --only shpo:")]
+    [InlineData(ExitCodes.NoInput, "is a prefix and no pattern", "--only s*:small")]
+    [InlineData(ExitCodes.NoInput, "is a prefix and no pattern", "--only shop: --except *:list")]
+    [InlineData(ExitCodes.NoInput, "--except leaves out all keys", "--only shop: --except shop")]
+    [InlineData(ExitCodes.Usage, "--into needs --only", "--replace")]
+    [InlineData(ExitCodes.Usage, "--rename: 'a' is no OLD=NEW", "--only shop: --rename a")]
+    public void AWrongChoiceOfKeysWritesNothing(int exitCode, string message, string flags)
+    {
+        Assert.Contains(message, _rig.Run(exitCode, DeleteShop(), Port, flags.Split(' ')), StringComparison.Ordinal);
+        _client.Expect("DBSIZE", ":0");
+    }
+
+    [Fact]
+    public void APrefixWithoutAnAddressBuildsNoCluster()
+    {
+        Assert.Contains("--only needs --into", Program(ExitCodes.Usage, "restore", _rig.Archive, "--only", "shop:", "--data", _rig.Scratch), StringComparison.Ordinal);
+        Assert.False(Directory.Exists(_rig.Scratch));
+    }
+
+    [Fact]
+    public void AFullClusterOrARefusedKeyIsNoSuccess()
+    {
+        Run(Port, $"JSON.SET shop:doc $ \"{new string('j', 2000)}\"; MSET shop:a 1 shop:z 2");
+        var file = _rig.BackUp(Port);
+        using var small = NodeProcess.Start(_rig.Folder.Sub("small"), "--max-value", "1kb");
+        using var client = small.Connect();
+        client.Expect("SET other 1; CONFIG SET maxmemory 1", "+OK +OK");
+        client.UntilMatch("SET other 2", "^-OOM");
+        Assert.Matches("(?s)NOT COMPLETE: 3 keys of 3 .*refuses 'shop:.*OOM", _rig.Run(ExitCodes.InputOutput, file, small.Port, "--only", "shop:"));
+        client.Expect("CONFIG SET maxmemory 0", "+OK");
+        Assert.Matches("(?s)refused: 'shop:doc'.*2 keys were put back.*not complete", _rig.Run(ExitCodes.InputOutput, file, small.Port, "--only", "shop:"));
+        client.Expect("KEYS shop:*", "['shop:a', 'shop:z']");
+    }
+
+    [Fact]
+    public void AUserNeedsOnlyTheRightsThatTheManualNames()
+    {
+        var file = DeleteShop();
+        var address = $"redis://ops:secret@127.0.0.1:{Port}";
+        try
+        {
+            _client.Expect("ACL SETUSER ops on >secret ~shop:* +@all -@dangerous", "+OK");
+            Assert.Contains("add +restore", _rig.Run(ExitCodes.NoPermission, file, address, "--only", "shop:", "--dry-run"), StringComparison.Ordinal);
+            _client.Expect("ACL SETUSER ops -@all +ping +restore +@write +exists", "+OK");
+            Assert.Contains("needs transactions", _rig.Run(ExitCodes.NoPermission, file, address, "--only", "shop:"), StringComparison.Ordinal);
+            _client.Expect("ACL SETUSER ops -@all +@write +@transaction +exists +select +ping", "+OK");
+            Assert.Matches("(?s)NOT COMPLETE.*NOPERM", _rig.Run(ExitCodes.NoPermission, file, address, "--only", "shop:", "--rename", "shop:=x:"));
+            _client.Expect("DBSIZE", ":0");
+            string[] line = ["restore", file, "--only", "shop:", "--into", $"127.0.0.1:{Port}"];
+            _ = Tool.RunOk("env", ["KVNODE_TARGET_USER=ops", "KVNODE_TARGET_PASSWORD=secret", $"TMPDIR={_rig.Folder.Path}", Repository.NodeBinary, .. line]);
+            _client.Expect("KEYS *", "['shop:list', 'shop:small']");
+        }
+        finally
+        {
+            _client.Expect("ACL DELUSER ops", ":1");
+        }
+    }
+
+    [Fact]
+    public void AnEncryptedArchiveGoesToANodeWithTlsAndATimeAfterTheDeletionNamesTheRightOne()
+    {
+        var root = IssuedCertificate.Authority("root");
+        IssuedCertificate.Leaf(root).WriteTo(_rig.Folder, root.Pem);
+        File.WriteAllText(_rig.Folder.Sub("key"), new string('7', 64));
+        string[] key = ["--backup-key-file", _rig.Folder.Sub("key")];
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), ["--backup-to", _rig.Archive, .. key]);
+        using var client = source.Connect();
+        client.Expect("SET other 1", "+OK");
+        PutBackRig.AwaitArchive(client);
+        client.Expect("EVAL return(redis.call('set','shop:a',redis.call('get','other'))) 0", "+OK");
+        _ = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*", ":1");
+        var late = PutBackRig.Now(client);
+        client.Expect("SET other 2", "+OK");
+        PutBackRig.AwaitArchive(client);
+
+        var output = _rig.Run(ExitCodes.NoInput, _rig.Archive, source.Port, ["--only", "shop:", "--to-time", late, .. key]);
+        Assert.Matches(@"(?s)the PDEL 'shop:\*' of .* no key began with 'shop:'", output);
+        var time = output.Split("use --to-time ")[1].Split('\n')[0];
+        _ = _rig.Run(ExitCodes.Usage, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        _ = _rig.Run(0, _rig.Archive, source.Port, ["--only", "shop:", "--to-time", time, .. key]);
+        client.Expect("MGET shop:a other", "['1', '2']");
+
+        var port = Ports.Free();
+        string[] tls = ["--tls-cert", _rig.Folder.Sub("tls.crt"), "--tls-key", _rig.Folder.Sub("tls.key"), "--requirepass", "secret"];
+        using var secure = NodeProcess.Spawn(new NodeOptions { DataDirectory = _rig.Folder.Sub("secure"), Arguments = tls }, port);
+        _ = secure.LogWith("Listening on");
+        var place = $"localhost:{port}?cacert={_rig.Folder.Sub("ca.crt")}";
+        Assert.Contains("REDISCLI_AUTH", _rig.Run(ExitCodes.InputOutput, _rig.Archive, $"rediss://{place}", "--only", "shop:"), StringComparison.Ordinal);
+        Assert.Contains("1 key was put back", _rig.Run(0, _rig.Archive, $"rediss://:secret@{place}", ["--only", "shop:", "--to-time", time, .. key]), StringComparison.Ordinal);
+    }
+
+    private void AddLongList(string key) =>
+        Run(Port, string.Join(';', Enumerable.Range(0, ListLength).Select(i => $"RPUSH {key} {(i == ListLength / 2 ? Middle : new string('x', 200))}")));
+
+    /// <returns>A backup that has the two keys.</returns>
+    private string DeleteShop()
+    {
+        AddLongList("shop:list");
+        _client.Expect("SET shop:small old", "+OK");
+        var file = _rig.BackUp(Port);
+        _client.Expect("PDEL shop:*", ":2");
+        return file;
+    }
+}
