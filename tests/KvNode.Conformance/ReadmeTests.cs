@@ -35,7 +35,7 @@ public sealed class ReadmeTests : IDisposable
         string[] expected =
         [
             "docs/backup.md", "docs/bloom.md", "docs/commands.md", "docs/configuration.md", "docs/copies.md", "docs/disks.md", "docs/feed.md",
-            "docs/guarantees.md", "docs/json.md", "docs/machines.md", "docs/operation.md",
+            "docs/guarantees.md", "docs/json.md", "docs/machines.md", "docs/operation.md", "docs/recovery.md",
             "docs/reference/backup.md", "docs/reference/operation.md", "docs/reference/shards.md", "docs/search.md", "docs/shards.md", "docs/sharing.md",
             "docs/sync.md", "docs/time-series.md", "docs/upgrade.md", "docs/usage.md", "docs/users.md", "docs/zones.md",
         ];
