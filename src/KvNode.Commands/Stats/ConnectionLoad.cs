@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace KvNode.Commands.Stats;
 
 /// <summary>Passes the traffic of one connection on to the <see cref="UserLoad"/> of its user. Any thread.</summary>
-/// <remarks>A connection counts its commands and bytes anyway, in plain fields. Its user gets the increase only when somebody asks for a report,
+/// <remarks>A connection counts its commands and bytes anyway, in plain fields. Its user gets the increase only once a second, for a report,
 /// when the connection logs in as another user, and when it ends. So the load by user costs a GET nothing.</remarks>
 /// <param name="measure">Reads the connection's counts since its start.</param>
 internal sealed class ConnectionLoad(Func<Traffic> measure)
@@ -29,8 +29,11 @@ internal sealed class ConnectionLoad(Func<Traffic> measure)
         lock (_lock)
         {
             var now = measure();
-            OfUser?.Add(new Traffic(now.Commands - _passedOn.Commands, now.BytesIn - _passedOn.BytesIn, now.BytesOut - _passedOn.BytesOut));
-            _passedOn = now;
+            if (now != _passedOn)
+            {
+                OfUser?.Add(new Traffic(now.Commands - _passedOn.Commands, now.BytesIn - _passedOn.BytesIn, now.BytesOut - _passedOn.BytesOut));
+                _passedOn = now;
+            }
         }
     }
 }

@@ -212,6 +212,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         _sweptMemory = ClientMemory.Of(MeasureAll());
         foreach (var (_, session) in _sessions)
         {
+            session.Info.Load?.PassOn();
             session.CheckOutput(stats.Settings.OutputLimits);
             session.Connection.PendingKeepAlive?.Start();
             session.Connection.PendingKeepAlive = null;

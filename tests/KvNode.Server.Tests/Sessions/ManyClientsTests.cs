@@ -55,6 +55,13 @@ public sealed class ManyClientsTests : IAsyncLifetime
 
         _node.Clients.Sweep();
         Assert.NotEqual("0", FieldsOf(client)["mem_clients_normal"]);
+
+        // A client's last command counts only after its reply has left, so a later sweep may be needed.
+        Assert.True(SpinWait.SpinUntil(() =>
+        {
+            _node.Clients.Sweep();
+            return idle.Load!.OfUser!.Read(connections: 0).Commands == Limits.MeasuredClientsMax + 6;
+        }, Patience));
         idle.HeldBytes = -1;
         Assert.Equal(":1", client.Text("CLIENT", "KILL", "ID", "2"));
         Assert.Equal(-1, idle.HeldBytes);

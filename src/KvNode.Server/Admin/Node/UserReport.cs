@@ -9,10 +9,15 @@ internal static class UserReport
 {
     public const string Section = "Users";
 
-    /// <summary>Each user of the cluster with its load on this node, in the order of their names. It costs by the number of connections.</summary>
+    /// <summary>Each user of the cluster with its load on this node, in the order of their names.</summary>
+    /// <remarks>With many clients, the traffic of open connections is that of their last sweep. A report must not cost by their number.</remarks>
     public static List<(string Name, LoadFigures Load)> LinesOf(INodeControl node)
     {
-        CollectTraffic(node);
+        if (node.ClientCounts.Connected <= Limits.MeasuredClientsMax)
+        {
+            CollectTraffic(node);
+        }
+
         return [.. node.Users.All.Select(static user => (user.Name, user.Load.Read(user.Clients)))];
     }
 
