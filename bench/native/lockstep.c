@@ -9,8 +9,11 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sched.h>
 #include <stdarg.h>
+#include <string.h>
 #include <sys/epoll.h>
+#include <sys/prctl.h>
 #include <sys/time.h>
 
 // A wait of a millisecond is usually a pause before a retry, so it must end. A longer one is a timer.
@@ -37,13 +40,27 @@ static int64_t stopped_ns(clockid_t clock) {
     }
 }
 
+// .NET's finalizer thread times the processor's pause instruction. It multiplies the number of pauses until they fill some microseconds,
+// which never happens by a stopped clock.
+static int is_finalizer(void) {
+    static __thread char name[16];
+    if (!*name) prctl(PR_GET_NAME, name);
+    return !strcmp(name, ".NET Finalizer");
+}
+
 int clock_gettime(clockid_t clock, struct timespec *time) {
     int64_t ns = stopped_ns(clock);
-    if (!ns) return REAL(clock_gettime)(clock, time);
+    if (!ns || (clock == CLOCK_MONOTONIC && is_finalizer())) return REAL(clock_gettime)(clock, time);
     // Each reading takes a nanosecond, so that a thread that spins for some microseconds comes to an end.
     if (clock == CLOCK_MONOTONIC) ns = ++shared->monotonic_ns;
     *time = (struct timespec){ns / SECOND_NS, ns % SECOND_NS};
     return 0;
+}
+
+// A worker of .NET's thread pool yields until some microseconds have passed. So a yield takes as long as it does by a real clock.
+int sched_yield(void) {
+    if (shared->monotonic_ns) shared->monotonic_ns += 1000;
+    return REAL(sched_yield)();
 }
 
 int gettimeofday(struct timeval *time, void *zone) {
