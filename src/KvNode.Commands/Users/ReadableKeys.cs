@@ -81,15 +81,14 @@ internal sealed class ReadableKeys
     /// <summary>One pattern allows every key that begins so.</summary>
     public bool ContainsPrefix(byte[] prefix) => _selectors?.Exists(selector => selector.HasPrefix(prefix, isWritten: false)) != false;
 
-    public bool Contains(ReadOnlySpan<byte> key, WorkMeter meter)
-    {
-        if (_selectors is null)
-        {
-            return true;
-        }
+    public bool Contains(ReadOnlySpan<byte> key, WorkMeter meter) => _selectors is null || IsAllowed(_selectors, key, meter);
 
+    private static Caller UserOf(in ReadContext cx) => cx.User ?? CommandUser.OfRead(cx.State, cx.Db, cx.Reply);
+
+    private bool IsAllowed(List<Selector> selectors, ReadOnlySpan<byte> key, WorkMeter meter)
+    {
         meter.Visit((long)_stepsPerKey * key.Length, _stepsPerKey);
-        foreach (var selector in _selectors)
+        foreach (var selector in selectors)
         {
             if (IsListing ? selector.Lists(key) : selector.Reads(key))
             {
@@ -99,8 +98,6 @@ internal sealed class ReadableKeys
 
         return false;
     }
-
-    private static Caller UserOf(in ReadContext cx) => cx.User ?? CommandUser.OfRead(cx.State, cx.Db, cx.Reply);
 
     private ReadableKeys ForListing(WorkMeter meter)
     {

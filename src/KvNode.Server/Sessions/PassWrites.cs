@@ -117,7 +117,9 @@ internal static class PassWrites
             return pass.Defer(spec, args, isSlow: true);
         }
 
-        var estimate = size.EstimateOn(pass.Estimates(), spec, args);
+        var view = pass.Estimates();
+        pass.FetchAhead(spec, args, view);
+        var estimate = size.EstimateOn(view, spec, args);
         if (estimate > CommandLimits.PipelinedCostMax || (estimate > pass.Connection.PlainReplyBytesMax && ReplyEstimate.IsPop(spec) && !spec.RunsScript))
         {
             return pass.Defer(spec, args, isSlow: !spec.Cost.AppliesSlowly);

@@ -74,6 +74,47 @@ public sealed unsafe class KeySorterTests
         CheckSort(keys);
     }
 
+    [Theory]
+    [InlineData(KeyFamily.SharedPrefix)]
+    [InlineData(KeyFamily.TrailingZeros)]
+    [InlineData(KeyFamily.Mixed)]
+    public void AListOfCopiesIsSortedByTableAndKeyAndKeepsRepeatedKeys(KeyFamily family) =>
+        Seeds.Run(nameof(AListOfCopiesIsSortedByTableAndKeyAndKeepsRepeatedKeys), random =>
+        {
+            int[] tables = [0, 1, 254, 255, 300];
+            foreach (var count in (int[])[0, 1, 17, 5000])
+            {
+                var added = Enumerable.Range(0, count).Select(_ => (Table: tables[random.Next(tables.Length)], Key: WriteBufferSupport.NextKey(random, family))).ToList();
+                added.AddRange(added.GetRange(0, count / 4));
+                var list = new KeyList();
+                added.ForEach(entry => list.Add(entry.Table, entry.Key));
+                list.Sort();
+                Assert.Equal(
+                    added.OrderBy(entry => entry.Table).ThenBy(entry => entry.Key, KeyOrder.Instance).Select(entry => (entry.Table, Convert.ToHexString(entry.Key))),
+                    Enumerable.Range(0, list.Count).Select(i => (list.TableAt(i), Convert.ToHexString(list.KeyAt(i)))));
+            }
+        });
+
+    /// <summary>Each pair of lengths, and each place of a first difference, on both sides of the lengths at which the comparison takes another way.</summary>
+    [Fact]
+    public void NamesCompareAsTheirBytesDo()
+    {
+        const int BytesMax = 80;
+        var left = WriteBufferSupport.Bytes(new Random(1), BytesMax);
+        for (var differsAt = 0; differsAt < BytesMax; differsAt++)
+        {
+            byte[] right = [.. left[..differsAt], .. left[differsAt..].Select(value => (byte)~value)];
+            for (var leftBytes = 0; leftBytes <= BytesMax; leftBytes++)
+            {
+                for (var rightBytes = 0; rightBytes <= BytesMax; rightBytes++)
+                {
+                    var expected = left.AsSpan(0, leftBytes).SequenceCompareTo(right.AsSpan(0, rightBytes));
+                    Assert.Equal(Math.Sign(expected), Math.Sign(NameOrder.Compare(left.AsSpan(0, leftBytes), right.AsSpan(0, rightBytes))));
+                }
+            }
+        }
+    }
+
     private static void CheckSort(byte[][] keys)
     {
         using var memory = new Native.SpillingMemory(spill: null);

@@ -114,6 +114,32 @@ public sealed class LeafIndexTests
         disk.ReturnReader(reader);
     }
 
+    /// <summary>The seeks of a queue follow each other through its leaves. A commit copies a leaf, so the leaf of the last seek then has old records.</summary>
+    [Fact]
+    public void ASeekInTheLeafOfTheSeekBeforeFindsTheRecordsOfItsOwnState()
+    {
+        using var directory = new DiskTestDirectory();
+        using var disk = DiskKeyspace.Open(directory.Path, new DiskOptions());
+        var names = Enumerable.Range(0, 60).Select(static item => Item(1, (byte)(4 * item))).ToList();
+        Commit(disk, Tables.Items, names.Select(static name => (name, 300)));
+        for (var item = 0; item < 60; item++)
+        {
+            var start = Item(1, (byte)((4 * item) + 1));
+            var reader = disk.RentReader();
+            using (var cursor = reader.OpenCursor(Tables.Items))
+            {
+                Assert.Equal(names.Where(name => name.AsSpan().SequenceCompareTo(start) >= 0), Walk(cursor, cursor.SeekAtOrAfter(start), cursor.MoveNext));
+                Assert.Equal(names.Where(name => name.AsSpan().SequenceCompareTo(start) < 0).Reverse(), Walk(cursor, cursor.SeekBefore(start), cursor.MovePrevious));
+            }
+
+            disk.ReturnReader(reader);
+            var next = Item(1, (byte)((4 * item) + 6));
+            Commit(disk, Tables.Items, [(next, 300)]);
+            names.Add(next);
+            names.Sort(KeyComparer.Instance);
+        }
+    }
+
     private static byte[] Item(int id, params byte[] member) => Collection.NameItem(new byte[16], (ulong)id, Collection.Member, member).ToArray();
 
     private static List<byte[]> Walk(DiskCursor cursor, bool isOnKey, Func<bool> move)

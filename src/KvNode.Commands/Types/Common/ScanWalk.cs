@@ -171,14 +171,8 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
     /// <summary>True if a key or field that exists is wanted.</summary>
     public bool Matches(ReadOnlySpan<byte> name)
     {
-        if (name.Length > CommandLimits.PromptBytesMax && _matcher is not null && view.IsPrompt)
-        {
-            throw new LongWalkException("a pattern meets a long name");
-        }
-
         _visited++;
-        view.Meter.Compute(_matcher?.StepsFor(name.Length) ?? 0);
-        return _matcher is null || _matcher.Matches(name);
+        return _matcher is null || MatchesPattern(_matcher, name);
     }
 
     public bool IsWanted(ValueKind kind) => WantsAllTypes || Ascii.EqualsIgnoreCase(_type, DataType.Of(kind).Name);
@@ -222,6 +216,17 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
         var writer = t_spare ?? new RespWriter();
         t_spare = null;
         return writer;
+    }
+
+    private bool MatchesPattern(KeyMatcher matcher, ReadOnlySpan<byte> name)
+    {
+        if (name.Length > CommandLimits.PromptBytesMax && view.IsPrompt)
+        {
+            throw new LongWalkException("a pattern meets a long name");
+        }
+
+        view.Meter.Compute(matcher.StepsFor(name.Length));
+        return matcher.Matches(name);
     }
 
     /// <summary>Gives out the cursor of the next call, if this one is full.</summary>

@@ -483,7 +483,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     }
 
     /// <summary>Most walks begin at the first item of a kind, or go back from the first record after that kind. The index has such a place under the
-    /// collection's id and the kind that begins there.</summary>
+    /// collection's id and the kind that begins there. A queue's walks begin behind its deleted items instead, and mostly in the leaf of the walk before.</summary>
     private bool SeekItem(LeafIndex leaves, ReadOnlySpan<byte> name, bool isDescending)
     {
         Span<byte> edge = stackalloc byte[Layout.ItemPrefixBytes];
@@ -499,13 +499,19 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
             return true;
         }
 
-        var isFound = _keys.SeekAtOrAfter(name);
-        if (isFound && _keys.Leaf.IsPlaceOf(_keys.Index, edge))
+        ref var recent = ref _keys.RecentLeaf(hash);
+        if (!_keys.TrySeekIn(recent, name) && !_keys.SeekAtOrAfter(name))
+        {
+            return false;
+        }
+
+        recent = _keys.Leaf;
+        if (_keys.Leaf.IsPlaceOf(_keys.Index, edge))
         {
             leaves.AddHint(Tables.Items, hash, _keys.Leaf[_keys.Index]);
         }
 
-        return isFound;
+        return true;
     }
 
     private bool SeekInBuckets(ReadOnlySpan<byte> key)

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace KvNode.Storage;
@@ -5,16 +6,18 @@ namespace KvNode.Storage;
 /// <summary>Copies of keys with their tables, which a writer wants to visit later and in order.</summary>
 internal sealed class KeyList
 {
-    // Each key stands behind its table's number.
+    // An entry is the length of the rest (4), the table's number, and the key.
     private readonly List<byte> _bytes = [];
-    private readonly List<(int Start, int Length)> _keys = [];
+
+    // The offsets of the entries.
+    private readonly List<int> _keys = [];
 
     public int Count => _keys.Count;
 
     /// <summary>The owner should work through the list and clear it now, so that its memory stays bounded.</summary>
     public bool IsFull => Bytes >= 4 << 20;
 
-    public long Bytes => _bytes.Count + (_keys.Count * 2L * sizeof(int));
+    public long Bytes => _bytes.Count + ((long)_keys.Count * sizeof(int));
 
     public int TableAt(int index) => ShortNumber.Read(BytesOf(_keys[index]));
 
@@ -23,7 +26,9 @@ internal sealed class KeyList
 
     public void Add(int table, ReadOnlySpan<byte> key)
     {
-        _keys.Add((_bytes.Count, ShortNumber.BytesOf(table) + key.Length));
+        var length = ShortNumber.BytesOf(table) + key.Length;
+        _keys.Add(_bytes.Count);
+        _bytes.AddRange(MemoryMarshal.AsBytes(new ReadOnlySpan<int>(in length)));
         _bytes.AddRange(ShortNumber.Write(stackalloc byte[ShortNumber.BytesMax], table));
         _bytes.AddRange(key);
     }
@@ -50,7 +55,23 @@ internal sealed class KeyList
         return keys;
     }
 
-    public void Sort() => _keys.Sort((left, right) => BytesOf(left).SequenceCompareTo(BytesOf(right)));
+    public unsafe void Sort()
+    {
+        var entries = GC.AllocateUninitializedArray<nint>(Count);
+        fixed (byte* start = CollectionsMarshal.AsSpan(_bytes))
+        {
+            for (var i = 0; i < entries.Length; i++)
+            {
+                entries[i] = (nint)start + _keys[i];
+            }
+
+            WindowSort<Entry>.Sort(entries);
+            for (var i = 0; i < entries.Length; i++)
+            {
+                _keys[i] = (int)(entries[i] - (nint)start);
+            }
+        }
+    }
 
     public void Clear()
     {
@@ -58,5 +79,18 @@ internal sealed class KeyList
         _keys.Clear();
     }
 
-    private ReadOnlySpan<byte> BytesOf((int Start, int Length) key) => CollectionsMarshal.AsSpan(_bytes).Slice(key.Start, key.Length);
+    private ReadOnlySpan<byte> BytesOf(int offset)
+    {
+        var entry = CollectionsMarshal.AsSpan(_bytes)[offset..];
+        return entry.Slice(sizeof(int), MemoryMarshal.Read<int>(entry));
+    }
+
+    private readonly unsafe struct Entry : ISortedKey
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        public static ReadOnlySpan<byte> BytesAt(nint key) => new((byte*)key + sizeof(int), Unsafe.ReadUnaligned<int>((byte*)key));
+
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        public static void Prefetch(nint key, int offset) => CacheLine.Prefetch((byte*)key + sizeof(int) + offset);
+    }
 }

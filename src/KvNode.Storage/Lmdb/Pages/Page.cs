@@ -44,6 +44,9 @@ internal readonly unsafe struct Page(byte* start)
     public bool IsPlaceOf(int index, ReadOnlySpan<byte> key) =>
         index > 0 && NameOrder.Compare(this[index].Key, key) >= 0 && NameOrder.Compare(this[index - 1].Key, key) < 0;
 
+    /// <summary>Of a leaf: the key is behind its first record, and not behind its last one.</summary>
+    public bool Encloses(ReadOnlySpan<byte> key) => NameOrder.Compare(this[0].Key, key) < 0 && NameOrder.Compare(this[Count - 1].Key, key) >= 0;
+
     /// <summary>Begins to fetch the two records around the gap before an index, and the keys beside them.</summary>
     public void PrefetchAround(int index)
     {

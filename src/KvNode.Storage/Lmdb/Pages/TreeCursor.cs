@@ -96,6 +96,25 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
         return Land(leaf, index, key, isFound: hint.Key.SequenceEqual(key));
     }
 
+    /// <summary>The same if the key lies between the ends of a leaf.</summary>
+    /// <param name="leaf">Any leaf of this tree in the reader's state, or none.</param>
+    /// <returns>False: the caller must seek.</returns>
+    public unsafe bool TrySeekIn(Page leaf, scoped ReadOnlySpan<byte> key)
+    {
+        if (leaf.IsMissing || reader.Borrowed is not null || !reader.File.IsCached(leaf.Start) || !leaf.Encloses(key))
+        {
+            return false;
+        }
+
+        Reset(1);
+        _lacksPath = true;
+        var index = leaf.FindRecord(key, out var isFound);
+        return Land(leaf, index, key, isFound);
+    }
+
+    /// <inheritdoc cref="TreeReader.RecentLeaf"/>
+    public ref Page RecentLeaf(ulong hash) => ref reader.RecentLeaf(hash);
+
     /// <summary>A walk in this direction ends because of the present key, which damage may have put out of its range.</summary>
     public void VerifyEnd(int direction)
     {

@@ -19,6 +19,9 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     // The first two pages are the meta pages, so no root has this number.
     private const ulong UnknownRoot = 0;
 
+    private const int RecentLeavesMax = 64;
+
+    private readonly Page[] _recentLeaves = new Page[RecentLeavesMax];
     private readonly ulong[] _roots = new ulong[names.Length];
     private readonly ColdPages _ahead = new();
     private readonly CheckedPages _checked = file.Checked;
@@ -59,6 +62,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
         {
             _state = isExact ? state : 0;
             Array.Clear(_roots);
+            Array.Clear(_recentLeaves);
             Gaps?.Forget();
             _pages = CountPages(File);
         }
@@ -67,6 +71,9 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     /// <returns><see cref="PageFile.NoPage"/> for an empty tree.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ulong RootOf(int tree) => _roots[tree] is var root and not UnknownRoot ? root : _roots[tree] = ReadRoot(tree);
+
+    /// <summary>The place for a leaf of this state in which a seek has ended. Many hashes share a place, so all users must seek in the same tree.</summary>
+    public ref Page RecentLeaf(ulong hash) => ref _recentLeaves[hash % RecentLeavesMax];
 
     /// <summary>Finds a key. The caller is taken to read all of its value.</summary>
     public Lookup Find(int tree, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
