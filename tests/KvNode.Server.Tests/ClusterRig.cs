@@ -216,26 +216,26 @@ internal sealed class RigNode : IAsyncDisposable
         }
     }
 
-    internal sealed class Sink : IReplySink
+    internal sealed class Sink : ReplyReceiver
     {
         private readonly TaskCompletionSource<string> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public Task<string> Reply => _reply.Task;
 
-        public bool HasKept => false;
+        public override bool HasKept => false;
 
-        public int Database => 0;
+        public override int Database => 0;
 
 
-        public int Protocol => 2;
+        public override int Protocol => 2;
 
-        public void CutOff(string reason) => _reply.TrySetException(new IOException(reason));
+        public override void CutOff(string reason) => _reply.TrySetException(new IOException(reason));
 
-        public bool Hold(int bytes) => true;
+        public override bool Hold(int bytes) => true;
 
-        public void Release(ReadOnlySpan<byte> replies) => throw new NotSupportedException("no reply here is that long");
+        public override void Release(ReadOnlySpan<byte> replies) => throw new NotSupportedException("no reply here is that long");
 
-        public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => _reply.TrySetResult(Wire.Text(replies));
+        public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => _reply.TrySetResult(Wire.Text(replies));
     }
 
     private sealed class Channel(Socket socket) : PeerChannel

@@ -269,7 +269,7 @@ public sealed class EqualWorkTests : IDisposable
         return [.. Wire.Encode(Wire.Bytes("EXEC"), count).Raw, .. commands.SelectMany(static command => command)];
     }
 
-    private sealed class Node(string directory, int bufferBytes) : IReplySink, ITrackingOutput
+    private sealed class Node(string directory, int bufferBytes) : ReplyReceiver, ITrackingOutput
     {
         private bool _hasClient;
 
@@ -291,11 +291,11 @@ public sealed class EqualWorkTests : IDisposable
         /// <summary>With the digests of the scrub, whose difference would replace a node's store.</summary>
         public (StoreDigest, string) Digest => (Machine.Store.ComputeDigest(TestContext.Current.CancellationToken), string.Join(' ', RangeHasherTests.DigestsOf(Machine.Store)));
 
-        public int Protocol => 3;
+        public override int Protocol => 3;
 
-        public int Database => 0;
+        public override int Database => 0;
 
-        public bool HasKept => false;
+        public override bool HasKept => false;
 
         public bool IsSubscriber => false;
 
@@ -351,11 +351,11 @@ public sealed class EqualWorkTests : IDisposable
             Machine = Open(directory, bufferBytes);
         }
 
-        public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => Refusals += replies.StartsWith("-EXECABORT"u8) ? 1 : 0;
+        public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => Refusals += replies.StartsWith("-EXECABORT"u8) ? 1 : 0;
 
-        public bool Hold(int bytes) => true;
+        public override bool Hold(int bytes) => true;
 
-        public void Release(ReadOnlySpan<byte> replies)
+        public override void Release(ReadOnlySpan<byte> replies)
         {
             // Only refusals are of interest.
         }
@@ -367,7 +367,7 @@ public sealed class EqualWorkTests : IDisposable
 
         public void Dismiss(string reason) => CutOff(reason);
 
-        public void CutOff(string reason)
+        public override void CutOff(string reason)
         {
             // A random count can ask for a reply of any length.
         }

@@ -164,26 +164,26 @@ public class FailureRepliesTests
         protected override void Take(ReadOnlySpan<byte> replies, int operations) => Text = Wire.Text(replies);
     }
 
-    private sealed class Sink : IReplySink
+    private sealed class Sink : ReplyReceiver
     {
         public string Replies { get; private set; } = "";
 
         public int Operations { get; private set; }
 
-        public bool HasKept => false;
+        public override bool HasKept => false;
 
-        public int Database => 0;
+        public override int Database => 0;
 
 
-        public int Protocol => 2;
+        public override int Protocol => 2;
 
-        public void CutOff(string reason) => throw new InvalidOperationException(reason);
+        public override void CutOff(string reason) => throw new InvalidOperationException(reason);
 
-        public bool Hold(int bytes) => true;
+        public override bool Hold(int bytes) => true;
 
-        public void Release(ReadOnlySpan<byte> replies) => Replies += Wire.Text(replies);
+        public override void Release(ReadOnlySpan<byte> replies) => Replies += Wire.Text(replies);
 
-        public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
+        public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
         {
             Replies += Wire.Text(replies);
             Operations += operations;

@@ -395,25 +395,25 @@ public sealed class KvStateMachineTests : IDisposable
         return new CommittedEntry(new EntryId(term, index), EntryKind.Normal, payload, null, new EntryStamp(1, clockMs));
     }
 
-    private sealed class NoSink : IReplySink
+    private sealed class NoSink : ReplyReceiver
     {
-        public bool HasKept => false;
+        public override bool HasKept => false;
 
-        public int Database => 0;
+        public override int Database => 0;
 
-        public int Protocol => 2;
+        public override int Protocol => 2;
 
-        public void CutOff(string reason)
+        public override void CutOff(string reason)
         {
         }
 
-        public bool Hold(int bytes) => true;
+        public override bool Hold(int bytes) => true;
 
-        public void Release(ReadOnlySpan<byte> replies)
+        public override void Release(ReadOnlySpan<byte> replies)
         {
         }
 
-        public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
+        public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
         {
         }
     }

@@ -119,7 +119,7 @@ public sealed class RandomLogTests : IDisposable
             var batch = new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
             foreach (var command in _entries[number].Commands)
             {
-                replies.Database = command.Database;
+                replies.Select(command.Database);
                 batch.AddWrite(replies, Wire.Encode(command.Words).Raw);
             }
 
@@ -309,23 +309,23 @@ public sealed class RandomLogTests : IDisposable
     }
 
     /// <summary>A client that keeps each reply.</summary>
-    private sealed class Replies : IReplySink
+    private sealed class Replies : ReplyReceiver
     {
         public List<string> Texts { get; } = [];
 
-        public int Protocol => 3;
-
-        public int Database { get; set; }
+        public override int Protocol => 3;
 
         /// <summary>Each reply is delivered by itself.</summary>
-        public bool HasKept => true;
+        public override bool HasKept => true;
 
-        public void CutOff(string reason) => Assert.Fail(reason);
+        public void Select(int database) => Database = database;
 
-        public bool Hold(int bytes) => true;
+        public override void CutOff(string reason) => Assert.Fail(reason);
 
-        public void Release(ReadOnlySpan<byte> replies) => Assert.Fail("these replies are short");
+        public override bool Hold(int bytes) => true;
 
-        public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => Texts.Add(Wire.Text(replies));
+        public override void Release(ReadOnlySpan<byte> replies) => Assert.Fail("these replies are short");
+
+        public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => Texts.Add(Wire.Text(replies));
     }
 }

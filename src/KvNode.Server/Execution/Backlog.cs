@@ -10,7 +10,7 @@ namespace KvNode.Server.Execution;
 /// <summary>A connection's operations from its first paced write on, until they are answered. Under its lane's lock.</summary>
 /// <remarks>At most one batch has operations of it, so none can pass those that the batch postpones. In that batch it stands for the connection as it
 /// was when each operation was admitted.</remarks>
-internal sealed class Backlog(IReplySink client) : IReplySink
+internal sealed class Backlog(ReplyReceiver client) : ReplyReceiver
 {
     private static readonly int HeadBytes = Unsafe.SizeOf<Operation>();
 
@@ -20,6 +20,8 @@ internal sealed class Backlog(IReplySink client) : IReplySink
     private int _end;
     private int _pacedWrites;
     private long _estimatedLoad;
+    private string _user = "";
+    private ClientLogin? _login;
 
     // The one that is being added to a batch.
     private Operation _present;
@@ -54,33 +56,33 @@ internal sealed class Backlog(IReplySink client) : IReplySink
         }
     }
 
-    public string User { get; private set; } = "";
+    public override string User => _user;
 
-    public ClientLogin? Login { get; private set; }
+    public override ClientLogin? Login => _login;
 
-    public int Database => _present.Database;
+    public override int Database => _present.Database;
 
-    public long UsersRevision => _present.UsersRevision;
+    public override long UsersRevision => _present.UsersRevision;
 
-    public long ArrivedAt => _present.ArrivedAt;
+    public override long ArrivedAt => _present.ArrivedAt;
 
-    public bool HasKept => _present.HasKept;
+    public override bool HasKept => _present.HasKept;
 
-    public WriteOrigin? Origin => _present.HasOrigin ? MemoryMarshal.Read<WriteOrigin>(_bytes.AsSpan(_presentAt + _present.Bytes - WriteOrigin.Bytes)) : null;
+    public override WriteOrigin? Origin => _present.HasOrigin ? MemoryMarshal.Read<WriteOrigin>(_bytes.AsSpan(_presentAt + _present.Bytes - WriteOrigin.Bytes)) : null;
 
-    public int Protocol => client.Protocol;
+    public override int Protocol => client.Protocol;
 
-    public SocketLoop? Loop => client.Loop;
+    public override SocketLoop? Loop => client.Loop;
 
-    public ClientInfo? Info => client.Info;
+    public override ClientInfo? Info => client.Info;
 
-    public ClientInfo? Waiter => client.Waiter;
+    public override ClientInfo? Waiter => client.Waiter;
 
-    public IErrorCounter? Counter => client.Counter;
+    public override IErrorCounter? Counter => client.Counter;
 
-    public bool IsEnding => client.IsEnding;
+    public override bool IsEnding => client.IsEnding;
 
-    public IFileSink? Files => client.Files;
+    public override IFileSink? Files => client.Files;
 
     /// <summary>The load of all operations, if each has this price.</summary>
     public long LoadAt(long price) => Math.Max(price * Count, _estimatedLoad);
@@ -89,8 +91,8 @@ internal sealed class Backlog(IReplySink client) : IReplySink
     {
         if (Count == 0)
         {
-            User = client.User;
-            Login = client.Login;
+            _user = client.User;
+            _login = client.Login;
         }
 
         var origin = client.Origin;
@@ -161,21 +163,21 @@ internal sealed class Backlog(IReplySink client) : IReplySink
         }
     }
 
-    public Task WhenUnpausedAsync() => client.WhenUnpausedAsync();
+    public override Task WhenUnpausedAsync() => client.WhenUnpausedAsync();
 
-    public void CutOff(string reason) => client.CutOff(reason);
+    public override void CutOff(string reason) => client.CutOff(reason);
 
-    public void HangUp() => client.HangUp();
+    public override void HangUp() => client.HangUp();
 
-    public bool Hold(int bytes) => client.Hold(bytes);
+    public override bool Hold(int bytes) => client.Hold(bytes);
 
-    public void Drop(int bytes) => client.Drop(bytes);
+    public override void Drop(int bytes) => client.Drop(bytes);
 
-    public void Release(ReadOnlySpan<byte> replies) => client.Release(replies);
+    public override void Release(ReadOnlySpan<byte> replies) => client.Release(replies);
 
-    public void NoteCommitted(int operations) => client.NoteCommitted(operations);
+    public override void NoteCommitted(int operations) => client.NoteCommitted(operations);
 
-    public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => client.Deliver(replies, operations, isPart);
+    public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => client.Deliver(replies, operations, isPart);
 
     private void MakeRoom(int bytes)
     {

@@ -51,7 +51,7 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
     }
 
     /// <summary>The same for a read that has waited for its loop's read barrier. Any thread.</summary>
-    public void NoteIfSlow(CommandSpec read, CommandArgs args, IReplySink sink, in RequestSplit split)
+    public void NoteIfSlow(CommandSpec read, CommandArgs args, ReplyReceiver sink, in RequestSplit split)
     {
         if (TryNoteSlow(split, isWrite: false, Stopwatch.GetTimestamp()))
         {
@@ -123,7 +123,7 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
         return true;
     }
 
-    private void Log(CommandBatch batch, int operation, IReplySink sink, in RequestSplit split)
+    private void Log(CommandBatch batch, int operation, ReplyReceiver sink, in RequestSplit split)
     {
         var isRead = batch.IsRead(operation);
         var rest = isRead ? batch.Reads : batch.Commands;
@@ -140,7 +140,7 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
         Log(command, args, sink, split, isWrite: !isRead);
     }
 
-    private void Log(CommandSpec command, CommandArgs args, IReplySink sink, in RequestSplit split, bool isWrite)
+    private void Log(CommandSpec command, CommandArgs args, ReplyReceiver sink, in RequestSplit split, bool isWrite)
     {
         var sent = RunAsCommands.SentBy(command, ref args);
         var note = Encoding.ASCII.GetBytes($"({split.Describe(isWrite)})");

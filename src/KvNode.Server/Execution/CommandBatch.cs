@@ -62,7 +62,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     private readonly HeldReplies _held = new(owner.ReplyDisk);
 
     /// <summary>For each connection whose reads have found an expired key: that run, and its later ones.</summary>
-    private readonly Dictionary<IReplySink, List<OldReads>> _old = new(ReferenceEqualityComparer.Instance);
+    private readonly Dictionary<ReplyReceiver, List<OldReads>> _old = new(ReferenceEqualityComparer.Instance);
 
     /// <summary>Set once the engine has taken the batch: nothing is added any more.</summary>
     public bool Sealed { get; private set; }
@@ -103,7 +103,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public static ReadOnlySpan<byte> SelectOf(int database) => Selects.GetOrAdd(database, MakeSelect);
 
     /// <summary>Adds a write to the entry. Under its lane's lock.</summary>
-    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
+    public void AddWrite(ReplyReceiver sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
     {
         _isLong |= cost.IsLong;
         _estimate += cost.Estimate;
@@ -122,7 +122,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
     /// <summary>The batch's only write, of a connection that adds nothing more until it is answered.</summary>
     /// <param name="mayBeOvertaken">The engine sends its bytes ahead.</param>
-    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost, bool mayBeOvertaken)
+    public void AddLargeWrite(ReplyReceiver sink, ReadOnlySpan<byte> raw, in WriteCost cost, bool mayBeOvertaken)
     {
         IsLarge = true;
         _frontBytes = mayBeOvertaken ? LargePayload.HeadBytes : 0;
@@ -130,7 +130,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     }
 
     /// <summary>The batch's only write.</summary>
-    public void AddUrgentWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
+    public void AddUrgentWrite(ReplyReceiver sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         _isUrgent = true;
         AddWrite(sink, raw, cost);
@@ -139,7 +139,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     /// <summary>Adds a read to run after the writes added so far. Under its lane's lock.</summary>
     /// <param name="needsClock">It must see what has expired until now: the batch becomes an entry, which moves the state's
     /// clock.</param>
-    public void AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
+    public void AddRead(ReplyReceiver sink, ReadOnlySpan<byte> raw, bool needsClock = false)
     {
         AddOperation(sink, sink.ArrivedAt, read: true);
         if (needsClock)
@@ -153,7 +153,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
     /// <summary>Adds reads of another batch. Under its lane's lock.</summary>
     /// <inheritdoc cref="AddRead" path="/param[@name='needsClock']"/>
-    public void AddAgain(IReplySink sink, OldReads reads, bool needsClock)
+    public void AddAgain(ReplyReceiver sink, OldReads reads, bool needsClock)
     {
         for (var i = 0; i < reads.Count; i++)
         {
@@ -351,7 +351,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
     /// <summary>Prepares <see cref="Replies"/> for a run's operations.</summary>
     /// <returns>True: the replies to its writes may go into a file.</returns>
-    public bool BeginRun(IReplySink sink)
+    public bool BeginRun(ReplyReceiver sink)
     {
         Replies.Protocol = sink.Protocol;
         Replies.Client = sink.Counter;
@@ -605,7 +605,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     }
 
     /// <param name="isOfRun">No other reply has its place between the last operation and this one.</param>
-    private void AddOperation(IReplySink sink, long arrivedAt, bool read, bool isOfRun = false)
+    private void AddOperation(ReplyReceiver sink, long arrivedAt, bool read, bool isOfRun = false)
     {
         if (_operations == _isRead.Length)
         {
@@ -649,14 +649,14 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     /// <summary>Consecutive operations of one connection that arrived together.</summary>
     internal struct Run
     {
-        public IReplySink Sink;
+        public ReplyReceiver Sink;
         public ClientLogin? Login;
         public int Operations;
 
         /// <summary>The operations that are no reads.</summary>
         public int Writes;
 
-        /// <inheritdoc cref="IReplySink.ArrivedAt"/>
+        /// <inheritdoc cref="ReplyReceiver.ArrivedAt"/>
         public long ArrivedAt;
 
         /// <summary>The start of its reads in <see cref="Reads"/>.</summary>
@@ -692,7 +692,7 @@ internal readonly record struct ReplyMark(int Pieces, int Length, int RunStart);
 /// <param name="LastDatabase">The database that is selected after them.</param>
 internal sealed record OldReads(int Run, byte[] Raw, int Count, int FirstDatabase, int LastDatabase)
 {
-    /// <inheritdoc cref="IReplySink.ArrivedAt"/>
+    /// <inheritdoc cref="ReplyReceiver.ArrivedAt"/>
     public long ArrivedAt { get; init; }
 
     /// <summary>False: the keys have expired while the reads were in flight, so their first replies are right too.</summary>

@@ -13,7 +13,7 @@ internal static class LateReads
     /// <param name="pending">All proposals of this node that are sealed and have no answer, in their order.</param>
     public static void Free(ReadOnlySpan<Proposal> pending)
     {
-        var readsOfSink = new Dictionary<IReplySink, List<BatchRun>>(ReferenceEqualityComparer.Instance);
+        var readsOfSink = new Dictionary<ReplyReceiver, List<BatchRun>>(ReferenceEqualityComparer.Instance);
         foreach (var proposal in pending)
         {
             if (proposal is CommandBatch { IsIndependent: false } batch)
@@ -28,7 +28,7 @@ internal static class LateReads
         }
     }
 
-    private static void Gather(CommandBatch batch, Dictionary<IReplySink, List<BatchRun>> readsOfSink)
+    private static void Gather(CommandBatch batch, Dictionary<ReplyReceiver, List<BatchRun>> readsOfSink)
     {
         for (var index = 0; index < batch.Runs.Length; index++)
         {
@@ -52,27 +52,27 @@ internal static class LateReads
 internal readonly record struct BatchRun(CommandBatch Batch, int Index);
 
 /// <summary>Takes a connection's place in a run whose reads have moved to another batch.</summary>
-internal sealed class NoSink : IReplySink
+internal sealed class NoSink : ReplyReceiver
 {
     public static NoSink Instance { get; } = new();
 
-    public int Protocol => 2;
+    public override int Protocol => 2;
 
-    public int Database => 0;
+    public override int Database => 0;
 
-    public bool HasKept => false;
+    public override bool HasKept => false;
 
-    public void CutOff(string reason)
+    public override void CutOff(string reason)
     {
     }
 
-    public bool Hold(int bytes) => false;
+    public override bool Hold(int bytes) => false;
 
-    public void Release(ReadOnlySpan<byte> replies)
+    public override void Release(ReadOnlySpan<byte> replies)
     {
     }
 
-    public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
+    public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
     {
     }
 }

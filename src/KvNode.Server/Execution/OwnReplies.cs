@@ -1,11 +1,9 @@
 using System.Buffers;
-using KvNode.Commands.Clients;
-using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Execution;
 
 /// <summary>Receives the replies to commands of the node itself. There is no client that could be cut off.</summary>
-internal abstract class OwnReplies : IReplySink
+internal abstract class OwnReplies : ReplyReceiver
 {
     private readonly ArrayBufferWriter<byte> _kept = new();
 
@@ -28,49 +26,19 @@ internal abstract class OwnReplies : IReplySink
         }
     }
 
-    public virtual int Protocol => 2;
+    public override int Protocol => 2;
 
-    public virtual int Database { get; private set; }
+    public override bool HasKept => false;
 
-    public virtual string User => "";
-
-    public ClientLogin? Login { get; init; }
-
-    public IErrorCounter? Counter { get; init; }
-
-    public virtual WriteOrigin? Origin { get; init; }
-
-    public virtual Backlog? Backlog => null;
-
-    public virtual ClientInfo? Waiter => null;
-
-    public virtual long ArrivedAt { get; init; }
-
-    public bool HasKept => false;
-
-    public virtual bool AwaitsOutcome => false;
-
-    public virtual void NoteDoubt()
+    public override void CutOff(string reason)
     {
     }
 
-    public virtual bool MayRepeat(int reads) => false;
+    public override bool Hold(int bytes) => true;
 
-    public virtual bool TryMoveReads(int reads, CommandBatch target) => false;
+    public override void Release(ReadOnlySpan<byte> replies) => _kept.Write(replies);
 
-    public virtual void CutOff(string reason)
-    {
-    }
-
-    public virtual void HangUp()
-    {
-    }
-
-    public virtual bool Hold(int bytes) => true;
-
-    public virtual void Release(ReadOnlySpan<byte> replies) => _kept.Write(replies);
-
-    public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
+    public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
     {
         _kept.Write(replies);
         var whole = _kept.WrittenSpan;

@@ -64,7 +64,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <inheritdoc cref="IConsensusEngine.TimeMs"/>
     public long TimeMs => engine.TimeMs;
 
-    /// <param name="index">As <see cref="IReplySink.Lane"/>.</param>
+    /// <param name="index">As <see cref="ReplyReceiver.Lane"/>.</param>
     public ProposerLane Lane(int index = 0)
     {
         if (Volatile.Read(ref _lanes[index]) is null)
@@ -77,7 +77,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Adds a write that has a batch of its own, and may pass others. So the connection has nothing outstanding, and adds
     /// nothing more until it is answered. Not within a turn: others need not wait while the bytes are copied.</summary>
-    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
+    public void AddLargeWrite(ReplyReceiver sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         if (new MemoryBound(engine.WriteMemory.MiB).CommandBytes is var bytesMax && raw.Length > bytesMax)
         {
@@ -103,7 +103,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     }
 
     /// <summary>Adds one write, large or not. Not within a turn. The connection adds nothing more until it is answered.</summary>
-    public void AddLoneWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
+    public void AddLoneWrite(ReplyReceiver sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         if (raw.Length >= CommandLimits.LargeCommandBytes)
         {
@@ -127,7 +127,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     }
 
     /// <summary>Adds a short write of the node itself, in a batch of its own that is <see cref="Proposal.IsUrgent"/>. Not within a turn.</summary>
-    public void AddUrgentWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
+    public void AddUrgentWrite(ReplyReceiver sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         var batch = new CommandBatch(this);
         batch.AddUrgentWrite(sink, raw, cost);
@@ -136,7 +136,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Adds one read. Not within a turn.</summary>
     /// <inheritdoc cref="ProposerLane.AddRead"/>
-    public void AddLoneRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
+    public void AddLoneRead(ReplyReceiver sink, ReadOnlySpan<byte> raw, bool needsClock = false)
     {
         var lane = Lane(sink.Lane);
         lane.BeginTurn();
@@ -146,7 +146,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Moves the state's clock to the present time.</summary>
     /// <param name="sink">Gets a number when it has moved, else an error.</param>
-    public void MoveClock(IReplySink sink) => AddLoneRead(sink, BarrierCommand.Raw, needsClock: true);
+    public void MoveClock(ReplyReceiver sink) => AddLoneRead(sink, BarrierCommand.Raw, needsClock: true);
 
     /// <summary>The batch costs nothing more: it is over. Before its clients hear of it, so that their next commands find room.</summary>
     public void End(CommandBatch batch, ProposalOutcome outcome)
@@ -177,7 +177,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     }
 
     /// <summary>Each member would have to hold these bytes before any budget could refuse them.</summary>
-    private static void RefuseLarge(IReplySink sink, int bytes, long bytesMax)
+    private static void RefuseLarge(ReplyReceiver sink, int bytes, long bytesMax)
     {
         using var reply = new RespWriter { Client = sink.Counter };
         reply.Error(Encoding.ASCII.GetBytes(

@@ -41,7 +41,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
 
     /// <summary>Adds a write. Within a turn.</summary>
     /// <param name="followsOthers">The connection has outstanding operations.</param>
-    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default, bool followsOthers = false)
+    public void AddWrite(ReplyReceiver sink, ReadOnlySpan<byte> raw, in WriteCost cost = default, bool followsOthers = false)
     {
         if (sink.Backlog is { } backlog)
         {
@@ -57,7 +57,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
     }
 
     /// <summary>Adds a write several times to one batch, so that all copies have the same outcome. They are not paced. Within a turn.</summary>
-    public void AddCopies(IReplySink sink, ReadOnlySpan<byte> raw, int count, in WriteCost cost)
+    public void AddCopies(ReplyReceiver sink, ReadOnlySpan<byte> raw, int count, in WriteCost cost)
     {
         var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < CommandLimits.EntryBytesSoft;
         var batch = isOpen ? _open! : Open();
@@ -77,7 +77,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
     /// <param name="needsClock">It must see what has expired until now: the state's clock moves before it runs.</param>
     /// <param name="earlier">The batch of the connection's outstanding reads. While it is open and no entry, it takes the read however full it is.</param>
     /// <returns>The read's batch; null: it waits in the connection's backlog.</returns>
-    public CommandBatch? AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false, CommandBatch? earlier = null)
+    public CommandBatch? AddRead(ReplyReceiver sink, ReadOnlySpan<byte> raw, bool needsClock = false, CommandBatch? earlier = null)
     {
         if (sink.Backlog is { Count: > 0 } backlog)
         {
@@ -98,7 +98,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
 
     /// <summary>Runs reads again, behind an entry that moves the state's clock. Not within a turn.</summary>
     /// <returns>False: their replies stand.</returns>
-    public bool TryRepeat(IReplySink sink, List<OldReads> runs)
+    public bool TryRepeat(ReplyReceiver sink, List<OldReads> runs)
     {
         var count = 0;
         var isWrong = false;
@@ -131,7 +131,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
     }
 
     /// <summary>Moves a connection's reads out of sealed batches into an independent one, unless it waits for more than these. Not within a turn.</summary>
-    public void MoveReads(IReplySink sink, List<BatchRun> runs)
+    public void MoveReads(ReplyReceiver sink, List<BatchRun> runs)
     {
         var count = 0;
         foreach (var (source, run) in runs)

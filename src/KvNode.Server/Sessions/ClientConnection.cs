@@ -387,7 +387,7 @@ internal sealed class ClientConnection : IDisposable
     /// get its next reply. Any other one gets <see cref="Dismiss"/>. Any thread.</summary>
     public void CutOff(string reason) => Output.Abort(reason);
 
-    /// <inheritdoc cref="IReplySink.HangUp"/>
+    /// <inheritdoc cref="ReplyReceiver.HangUp"/>
     public void HangUp()
     {
         if (_services.Options.HangsUp && !IsOverHttp && !IsFurtherChannel)

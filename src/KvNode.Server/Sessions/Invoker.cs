@@ -199,7 +199,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     public bool IsWatched(CommandSpec spec, CommandArgs args) => WriteCost.IsWatched(spec, args, client.Info.Database, services.Executor.State.Feature<ProjectionSet>());
 
     /// <summary>Gives a write to the log. The client adds nothing more until it is answered.</summary>
-    public void Propose(PendingCommand write, IReplySink sink)
+    public void Propose(PendingCommand write, ReplyReceiver sink)
     {
         var form = write.Spec.LogForm is null ? null : client.LogFormOf(write.Spec, write.Args);
         services.Proposer.AddLoneWrite(sink, form ?? write.Raw, CostOf(write.Spec, write.Args, write.Size));

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -178,9 +179,10 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     }
 
     /// <inheritdoc cref="ReadAhead.Fetch"/>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void FetchAhead(CommandSpec spec, scoped CommandArgs args, StoreReadView view)
     {
-        if (Commands >= _fetchedUntil && (spec.Keys.First > 0 || spec.KeyRules.CountAt > 0))
+        if (!Following.IsEmpty && Commands >= _fetchedUntil && (spec.Keys.First > 0 || spec.KeyRules.CountAt > 0))
         {
             var keyAt = spec.Keys.First > 0 ? spec.Keys.First : spec.KeyRules.CountAt + 1;
             _fetchedUntil = Commands + 1 + ReadAhead.Fetch(args, Following, view, keyAt);

@@ -6,40 +6,40 @@ namespace KvNode.Server.Sessions;
 
 /// <summary>Takes the replies to a client's outstanding operations from the apply thread to the client.</summary>
 /// <param name="loop">Null: the node has a single loop, or the connection has none.</param>
-internal sealed class ReplySink(ClientConnection connection, Reader reader, SocketLoop? loop) : IReplySink, IFileSink
+internal sealed class ReplySink(ClientConnection connection, Reader reader, SocketLoop? loop) : ReplyReceiver, IFileSink
 {
     private readonly ReplyQueue _replies = connection.Replies;
     private readonly RequestTimer _timer = connection.Timer;
     private readonly SharedBarrier _barrier = reader.Shared;
 
-    public ClientInfo Info { get; } = connection.Info;
+    public override ClientInfo Info { get; } = connection.Info;
 
-    public int Lane { get; } = connection.Socket?.Loop.Index ?? 0;
+    public override int Lane { get; } = connection.Socket?.Loop.Index ?? 0;
 
     // A client that caches hears of each own write right after its reply, so a later one must not be applied before.
-    public SocketLoop? Loop => Info.Tracking is null ? loop : null;
+    public override SocketLoop? Loop => Info.Tracking is null ? loop : null;
 
-    public int Protocol => Info.Protocol;
+    public override int Protocol => Info.Protocol;
 
-    public int Database => Info.Database;
+    public override int Database => Info.Database;
 
-    public string User => Info.User;
+    public override string User => Info.User;
 
-    public ClientLogin Login => connection.Login;
+    public override ClientLogin Login => connection.Login;
 
-    public long ArrivedAt => _timer.ArrivedAt;
+    public override long ArrivedAt => _timer.ArrivedAt;
 
-    public bool HasKept => _replies.KeptBytes > 0;
+    public override bool HasKept => _replies.KeptBytes > 0;
 
-    public long UsersRevision => connection.Login.UsersRevision;
+    public override long UsersRevision => connection.Login.UsersRevision;
 
-    public WriteOrigin? Origin => connection.Channel?.OriginOf(connection, OriginKind.Answered);
+    public override WriteOrigin? Origin => connection.Channel?.OriginOf(connection, OriginKind.Answered);
 
-    public Backlog Backlog => field ??= new Backlog(this);
+    public override Backlog Backlog => field ??= new Backlog(this);
 
-    public bool IsEnding => connection.IsEnding;
+    public override bool IsEnding => connection.IsEnding;
 
-    public IFileSink Files => this;
+    public override IFileSink Files => this;
 
     public long UnsentBytes => connection.Output.KeptBytes;
 
@@ -54,9 +54,9 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
     /// <summary>The batch of the last outstanding operation, if that is a read. While reads are outstanding, the lane's lock guards it.</summary>
     public CommandBatch? LastReads { get; set; }
 
-    public bool MayRepeat(int reads) => _replies.Outstanding == reads && !reader.HasOwnClock;
+    public override bool MayRepeat(int reads) => _replies.Outstanding == reads && !reader.HasOwnClock;
 
-    public bool TryMoveReads(int reads, CommandBatch target)
+    public override bool TryMoveReads(int reads, CommandBatch target)
     {
         if (_replies.Outstanding != reads)
         {
@@ -68,17 +68,17 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
         return true;
     }
 
-    public Task WhenUnpausedAsync() => connection.WhenUnpausedAsync(connection.Gone);
+    public override Task WhenUnpausedAsync() => connection.WhenUnpausedAsync(connection.Gone);
 
-    public void CutOff(string reason) => connection.CutOff(reason);
+    public override void CutOff(string reason) => connection.CutOff(reason);
 
-    public void HangUp() => connection.HangUp();
+    public override void HangUp() => connection.HangUp();
 
-    public bool Hold(int bytes) => connection.Output.Hold(bytes);
+    public override bool Hold(int bytes) => connection.Output.Hold(bytes);
 
-    public void Drop(int bytes) => connection.Output.Release(bytes);
+    public override void Drop(int bytes) => connection.Output.Release(bytes);
 
-    public void Release(ReadOnlySpan<byte> replies)
+    public override void Release(ReadOnlySpan<byte> replies)
     {
         HasHadLongReply |= replies.Length >= Limits.ReservedReplyBytesMin;
         connection.Output.Release(replies.Length);
@@ -91,9 +91,9 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
         _replies.Stream(part);
     }
 
-    public void NoteCommitted(int operations) => _barrier.NoteCommitted(operations);
+    public override void NoteCommitted(int operations) => _barrier.NoteCommitted(operations);
 
-    public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
+    public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
     {
         HasHadLongReply |= replies.Length >= Limits.ReservedReplyBytesMin;
         _replies.Deliver(replies, operations, isPart);

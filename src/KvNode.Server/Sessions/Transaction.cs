@@ -345,7 +345,7 @@ internal sealed class Transaction(
     }
 
     /// <returns>False when the client has gone: nothing was proposed.</returns>
-    private bool TryWrite(IReplySink target, long estimate)
+    private bool TryWrite(ReplyReceiver target, long estimate)
     {
         if (connection.Output.Closed)
         {

@@ -20,7 +20,7 @@ using Xunit;
 namespace KvNode.Server.Tests;
 
 /// <summary>Applies the lines of the reference log to one node, and says of each what clients, replicas and subscribers get.</summary>
-internal sealed class Replay : IDisposable, IReplySink, ISubscriber
+internal sealed class Replay : ReplyReceiver, IDisposable, ISubscriber
 {
     private const long FirstMs = 1_800_000_000_000;
     private const int ShownBytesMax = 400;
@@ -47,11 +47,9 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         Assert.True(new Subscriptions(_node.Executor.Channels, this).TryAdd(TopicKind.Pattern, "*"u8));
     }
 
-    public int Protocol => 3;
+    public override int Protocol => 3;
 
-    public int Database { get; private set; }
-
-    public bool HasKept => true;
+    public override bool HasKept => true;
 
     // The writer counts as under a maxmemory. That changes no result, and each flush must come to the same count.
     private bool CountsWrites => _level == 2;
@@ -97,13 +95,13 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         }
     }
 
-    public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => _replies.Write(replies);
+    public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => _replies.Write(replies);
 
-    public bool Hold(int bytes) => true;
+    public override bool Hold(int bytes) => true;
 
-    public void Release(ReadOnlySpan<byte> replies) => _replies.Write(replies);
+    public override void Release(ReadOnlySpan<byte> replies) => _replies.Write(replies);
 
-    public void CutOff(string reason) => Assert.Fail(reason);
+    public override void CutOff(string reason) => Assert.Fail(reason);
 
     public void Dismiss(string reason) => Assert.Fail(reason);
 

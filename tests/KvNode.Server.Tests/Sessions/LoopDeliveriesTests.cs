@@ -56,10 +56,10 @@ public sealed class LoopDeliveriesTests
         batch.Complete(new ProposalOutcome(ProposalStatus.Committed));
     }
 
-    private sealed class Sink(ConcurrentQueue<(string, bool)> delivered, SocketLoop? loop) : OwnReplies, IReplySink
+    private sealed class Sink(ConcurrentQueue<(string, bool)> delivered, SocketLoop? loop) : OwnReplies
     {
-        SocketLoop? IReplySink.Loop => loop;
+        public override SocketLoop? Loop => loop;
 
-        protected override void Take(ReadOnlySpan<byte> replies, int operations) => delivered.Enqueue((Wire.Text(replies), Loop.IsCurrent));
+        protected override void Take(ReadOnlySpan<byte> replies, int operations) => delivered.Enqueue((Wire.Text(replies), LoopDeliveriesTests.Loop.IsCurrent));
     }
 }

@@ -183,22 +183,22 @@ internal sealed class CopyNode(string directory) : IDisposable
         cx.Reply.SimpleString(Wire.Bytes(refusal ?? "OK"));
     }
 
-    private sealed class Replies : IReplySink
+    private sealed class Replies : ReplyReceiver
     {
         public string Text { get; private set; } = "";
 
-        public int Protocol => 2;
+        public override int Protocol => 2;
 
-        public int Database => 0;
+        public override int Database => 0;
 
-        public bool HasKept => false;
+        public override bool HasKept => false;
 
-        public void CutOff(string reason) => Assert.Fail(reason);
+        public override void CutOff(string reason) => Assert.Fail(reason);
 
-        public bool Hold(int bytes) => true;
+        public override bool Hold(int bytes) => true;
 
-        public void Release(ReadOnlySpan<byte> replies) => Text += Wire.Text(replies);
+        public override void Release(ReadOnlySpan<byte> replies) => Text += Wire.Text(replies);
 
-        public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => Text += Wire.Text(replies);
+        public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => Text += Wire.Text(replies);
     }
 }

@@ -133,7 +133,7 @@ public sealed class FieldExpiryTests : IDisposable
 
     private static byte[] Words(string line) => Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]).Raw;
 
-    private sealed class Node(string directory, int bufferBytes = 64 << 20) : IReplySink, IDisposable
+    private sealed class Node(string directory, int bufferBytes = 64 << 20) : ReplyReceiver, IDisposable
     {
         private string _reply = "";
 
@@ -153,11 +153,11 @@ public sealed class FieldExpiryTests : IDisposable
             }
         }
 
-        public int Protocol => 2;
+        public override int Protocol => 2;
 
-        public int Database => 0;
+        public override int Database => 0;
 
-        public bool HasKept => false;
+        public override bool HasKept => false;
 
         public void Dispose() => Machine.Dispose();
 
@@ -238,13 +238,13 @@ public sealed class FieldExpiryTests : IDisposable
             Machine = Open(directory, bufferBytes);
         }
 
-        public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => _reply = Wire.Text(replies);
+        public override void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => _reply = Wire.Text(replies);
 
-        public bool Hold(int bytes) => true;
+        public override bool Hold(int bytes) => true;
 
-        public void Release(ReadOnlySpan<byte> replies) => _reply = Wire.Text(replies);
+        public override void Release(ReadOnlySpan<byte> replies) => _reply = Wire.Text(replies);
 
-        public void CutOff(string reason) => Assert.Fail(reason);
+        public override void CutOff(string reason) => Assert.Fail(reason);
 
         private static List<string> KeysWhere(KeyspaceView view, Func<byte[], KeyInfo, bool> isSo)
         {

@@ -18,11 +18,11 @@ internal sealed class HeldReplies(ReplyDisk? disk)
     public ReplyFile? File { get; private set; } = disk is null ? null : new ReplyFile(disk);
 
     /// <summary>So many further bytes in memory would bring the client near its limit, and it can take them from a file.</summary>
-    public bool BelongsInFile(IReplySink sink, int bytes) => File is not null && sink.Files is { } files && files.UnsentBytes + bytes > File.FromBytes;
+    public bool BelongsInFile(ReplyReceiver sink, int bytes) => File is not null && sink.Files is { } files && files.UnsentBytes + bytes > File.FromBytes;
 
     /// <param name="mayUseFile">The bytes answer writes. A read can be repeated, so a client that does not take its replies is cut off as ever.</param>
     /// <returns>False when the connection is over.</returns>
-    public bool Add(int run, IReplySink sink, ReadOnlySpan<byte> replies, bool mayUseFile)
+    public bool Add(int run, ReplyReceiver sink, ReadOnlySpan<byte> replies, bool mayUseFile)
     {
         if (mayUseFile && !replies.IsEmpty && BelongsInFile(sink, replies.Length) && sink.Hold(0) && File!.TryWrite(0, replies))
         {
@@ -46,7 +46,7 @@ internal sealed class HeldReplies(ReplyDisk? disk)
 
     /// <summary>Drops the run's bytes in the pieces from one on, except for the first so many.</summary>
     /// <returns>False: the run has none of these pieces.</returns>
-    public bool TryTakeBack(int run, IReplySink sink, int firstPiece, int keptBytes)
+    public bool TryTakeBack(int run, ReplyReceiver sink, int firstPiece, int keptBytes)
     {
         var first = _pieces.FindIndex(firstPiece, piece => piece.Run == run);
         for (var i = first; i >= 0 && i < _pieces.Count; i++, keptBytes = 0)
@@ -61,7 +61,7 @@ internal sealed class HeldReplies(ReplyDisk? disk)
 
     /// <summary>Gives the next pieces to their client, as far as they are this run's.</summary>
     /// <param name="drops">The client gets other replies in their place.</param>
-    public void Deliver(int run, IReplySink sink, bool drops)
+    public void Deliver(int run, ReplyReceiver sink, bool drops)
     {
         for (; _next < _pieces.Count && _pieces[_next] is var (ofRun, bytes, part) && ofRun == run; _next++)
         {

@@ -114,6 +114,6 @@ internal interface IFileSink
     /// <summary>The bytes of its replies that are in memory and not sent yet. Any thread.</summary>
     long UnsentBytes { get; }
 
-    /// <summary>As <see cref="IReplySink.Release"/>. The receiver releases the file.</summary>
+    /// <summary>As <see cref="ReplyReceiver.Release"/>. The receiver releases the file.</summary>
     void Release(FilePart part);
 }

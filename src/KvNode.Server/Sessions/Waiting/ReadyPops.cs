@@ -7,7 +7,7 @@ namespace KvNode.Server.Sessions;
 
 /// <summary>The blocking pops that <see cref="PassPops"/> has proposed for one session, and their outcome. One proposal is in flight at a time.</summary>
 /// <remarks>The session calls <see cref="Propose"/>, and waits. The thread that has the outcome sends the replies, and wakes the session.</remarks>
-internal sealed class ReadyPops(Session session) : PopReply(session.Services, session.Connection, session.Reader), IReplySink
+internal sealed class ReadyPops(Session session) : PopReply(session.Services, session.Connection, session.Reader)
 {
     private readonly Readiness _ended = new();
     private CommandSpec? _command;
@@ -19,9 +19,9 @@ internal sealed class ReadyPops(Session session) : PopReply(session.Services, se
     /// <summary>False: the buffer of the replies has grown, and an idle connection should not keep it.</summary>
     public bool IsWorthKeeping { get; private set; } = true;
 
-    public int Lane => session.Sink.Lane;
+    public override int Lane => session.Sink.Lane;
 
-    public SocketLoop? Loop => session.Sink.Loop;
+    public override SocketLoop? Loop => session.Sink.Loop;
 
     public override long ArrivedAt => session.Sink.ArrivedAt;
 

@@ -18,7 +18,7 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     public byte[][] Args { get; set; } = args;
 
     /// <summary>Gets the replies to its command, each time that it runs.</summary>
-    public IReplySink Sink { get; set; } = null!;
+    public ReplyReceiver Sink { get; set; } = null!;
 
     /// <summary>The reply if its client has left, or its user has lost the right to the command; else null. Any thread.</summary>
     public Func<byte[]?>? Refusal { get; set; }
