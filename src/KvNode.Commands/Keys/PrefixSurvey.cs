@@ -46,7 +46,7 @@ internal sealed class PrefixSurvey(StoreReadView view, byte[] asked, Func<ValueT
     private readonly KeySizes _sizes = new(view);
     private readonly string _rest = Encoding.Latin1.GetString(asked);
     private readonly Stopwatch _time = Stopwatch.StartNew();
-    private readonly Dictionary<string, PrefixSize> _rows = [];
+    private readonly Dictionary<string, PrefixSize> _rows = new(StringComparer.Ordinal);
 
     // Greater shares come first. A branch passes its share on to its parts, so no large prefix takes all the work.
     private readonly PriorityQueue<Branch, double> _large = new();

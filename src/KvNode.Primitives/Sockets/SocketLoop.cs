@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using KvNode.Native;
 
 namespace KvNode.Sockets;
@@ -38,7 +39,11 @@ public sealed class SocketLoop
     }
 
     /// <summary>The <see cref="Index"/> of the caller's loop; -1 on any other thread.</summary>
-    public static int CurrentIndex => Poller.Current?.Index ?? -1;
+    public static int CurrentIndex
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => Poller.Current?.Index ?? -1;
+    }
 
     /// <summary>Stopwatch's time when the loop learned of the bytes that it deals with now. 0: the caller is not on a loop's thread.</summary>
     public static long PassBegan => Poller.Current?.PassBegan ?? 0;

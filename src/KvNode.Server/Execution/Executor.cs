@@ -61,7 +61,11 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     public RightsRecheck Rights => field ??= new RightsRecheck(table, State.Users);
 
-    public SlowWrites SlowWrites => field ??= new SlowWrites(table, Stats, State, _users);
+    public SlowWrites SlowWrites
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => field ??= new SlowWrites(table, Stats, State, _users);
+    }
 
     /// <summary>Given to all commands.</summary>
     public ClusterState State { get; } = new(table);
