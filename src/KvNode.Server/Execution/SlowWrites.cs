@@ -1,11 +1,9 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Entries;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;

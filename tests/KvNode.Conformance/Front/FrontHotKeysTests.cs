@@ -1,5 +1,4 @@
 using KvNode.Conformance.Http;
-using KvNode.Testing;
 using static KvNode.Testing.HotKeyResult;
 
 namespace KvNode.Conformance.Front;

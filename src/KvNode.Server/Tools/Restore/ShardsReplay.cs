@@ -1,7 +1,6 @@
 using KvNode.Archive;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
-using KvNode.Archive.Stores;
 using KvNode.Commands.Table.Shards;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
