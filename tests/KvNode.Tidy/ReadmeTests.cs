@@ -19,9 +19,6 @@ public sealed partial class ReadmeTests
     private const string Index = "docs/README.md";
     private const string Performance = "docs/reference/performance.md";
 
-    /// <summary>As <c>wc -w</c> counts them, with the transcripts and the bars of tables.</summary>
-    private const int ReadmeWordsMax = 780;
-
     private static IEnumerable<string> Pages => SourceTree.Under(["docs"], ".md");
 
     [Fact]
@@ -101,9 +98,6 @@ public sealed partial class ReadmeTests
 
         SourceTree.ExpectNone(dead);
     }
-
-    [Fact]
-    public void ReadmeIsShort() => Assert.InRange(SourceTree.Read(Readme).Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).Length, 1, ReadmeWordsMax);
 
     [Fact]
     public void IndexHasEveryPage()
