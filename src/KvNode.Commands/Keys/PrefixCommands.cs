@@ -55,6 +55,13 @@ internal static class PrefixCommands
 
     private static async ValueTask AnswerAsync(ChunkedContext cx)
     {
+        // The gate has refused that already. But an entry of the log must end no node, whatever it holds.
+        if (cx.IsWithinStep)
+        {
+            cx.Reply.Error("ERR Command not allowed inside a transaction"u8);
+            return;
+        }
+
         if (!TryRead(CommandReader.Parse(CommandArgs.Encode(cx.Args)), cx.Reply, out var prefix, out var count))
         {
             return;

@@ -166,15 +166,16 @@ internal sealed class LocalCommand(
     /// <summary>The command runs at once after MULTI too.</summary>
     public bool IsNeverQueued { get; init; }
 
-    /// <summary>Runs in its place at <c>--balancer-addr</c>, where the command concerns all members. Null for most.</summary>
-    public AsyncHandler? RunAtBalancerPort { get; init; }
-
-    /// <summary>Says which calls need <see cref="RunAtBalancerPort"/>. Null: all do.</summary>
-    public Func<CommandArgs, bool>? ConcernsMembers { get; init; }
+    /// <summary>Null for most.</summary>
+    public AllMembers? AtBalancerPort { get; init; }
 
     /// <summary>Null for most. A row that has one is always deferred.</summary>
     public MemberRelay? Relay { get; init; }
 }
+
+/// <summary>Runs in the place of a <see cref="LocalCommand"/> at <c>--balancer-addr</c>, where the command concerns all members.</summary>
+/// <param name="IsNeeded">Says which calls do. Null: all.</param>
+internal sealed record AllMembers(AsyncHandler Run, Func<CommandArgs, bool>? IsNeeded = null);
 
 /// <summary>Runs in the place of a <see cref="LocalCommand"/> whose call concerns the state of another member, such as its cursor.</summary>
 internal sealed record MemberRelay(Func<IFeatureHost, ClientInfo, CommandArgs, bool> IsNeeded, AsyncHandler Run);

@@ -19,7 +19,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
 
     /// <summary>The command waits for other nodes, so it needs <see cref="RunLocalAsync"/>.</summary>
     public bool AsksMembers(CommandSpec command, CommandArgs args) =>
-        client.Info.IsAtBalancerPort && command is LocalCommand { RunAtBalancerPort: not null } local && local.ConcernsMembers?.Invoke(args) != false;
+        client.Info.IsAtBalancerPort && command is LocalCommand { AtBalancerPort: { } members } && members.IsNeeded?.Invoke(args) != false;
 
     public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
     {
@@ -131,7 +131,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         {
             // A move of keys that has begun must not stop half way.
             var gone = command.Spec.ShownFlags.HasFlag(CommandFlags.Write) ? connection.Gone : patience;
-            var run = command.Spec is LocalCommand local ? local.RunAtBalancerPort ?? local.Relay!.Run : ((AsyncCommand)command.Spec).Run;
+            var run = command.Spec is LocalCommand local ? local.AtBalancerPort?.Run ?? local.Relay!.Run : ((AsyncCommand)command.Spec).Run;
             try
             {
                 await run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, words => RunInnerAsync(command, words), gone)

@@ -47,7 +47,7 @@ internal static class ClientCommands
             Complexity = complexity,
             HiddenFlags = flags & CommandFlags.NoMulti,
             Tips = tips ?? [],
-            RunAtBalancerPort = atBalancerPort,
+            AtBalancerPort = atBalancerPort is null ? null : new(atBalancerPort),
             Relay = relay,
             Reach = reach,
             Routing = new() { EndsWaits = endsWaits },

@@ -26,20 +26,20 @@ internal static class CommandLogCommands
                     static (ref cx) => GetSlow(cx.Control, cx.Args, cx.Reply))
                 {
                     Syntax = "[count] [WITHUSER]",
-                    RunAtBalancerPort = GetSlowOfAllShardsAsync,
+                    AtBalancerPort = new(GetSlowOfAllShardsAsync),
                     Complexity = "O(N) where N is the number of entries returned",
                     Tips = ["request_policy:all_nodes", "nondeterministic_output"],
                 },
                 new LocalCommand("SLOWLOG|LEN", 2, Anytime, "server", "Returns the number of slow commands that are remembered.",
                     (ref LocalContext cx) => cx.Reply.Integer(cx.Node.Stats.SlowLog.Length))
                 {
-                    RunAtBalancerPort = CountSlowOfAllShardsAsync,
+                    AtBalancerPort = new(CountSlowOfAllShardsAsync),
                     Tips = ["request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"],
                 },
                 new LocalCommand("SLOWLOG|RESET", 2, Anytime, "server", "Forgets the slow commands.", static (ref cx) => Reset(ref cx, cx.Node.Stats.SlowLog))
                 {
                     Complexity = "O(N) where N is the number of entries in the slowlog",
-                    RunAtBalancerPort = ResetSlowOfAllShardsAsync,
+                    AtBalancerPort = new(ResetSlowOfAllShardsAsync),
                     Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
                 },
                 CommandHelp.Row("SLOWLOG", "server", "6.2.0"),

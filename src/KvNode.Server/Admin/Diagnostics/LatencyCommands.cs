@@ -62,7 +62,7 @@ internal static class LatencyCommands
             Syntax = syntax,
             Since = "2.8.13",
             Tips = ReportTips,
-            RunAtBalancerPort = atBalancerPort,
+            AtBalancerPort = atBalancerPort is null ? null : new(atBalancerPort),
         };
 
     private static LatencyEvents.Sample[] SamplesOf(ref LocalContext cx) =>
