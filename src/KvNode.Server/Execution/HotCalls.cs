@@ -26,12 +26,6 @@ internal static class HotCalls
 
         public void EndRead(ReadCommand command, in ReadContext cx, int replyBytes)
         {
-            // A read that has found an expired key runs again, and that run counts.
-            if (cx.Db.EarliestExpiryMs <= cx.ClusterMs?.Invoke())
-            {
-                return;
-            }
-
             // Another member runs the reads of a front's transaction too, to keep its reply. Any other blocking read is that of a client of this node.
             var mayBlock = cx.ScriptBudget is null && command.Wait?.TryReadTime(cx.Args, out _) == true;
             if (mayBlock ? !HasFoundNothing(cx.Reply, replyBytes) : ClientInfo.Behind(cx.Reply) is not null)

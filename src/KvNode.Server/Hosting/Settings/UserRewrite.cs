@@ -13,7 +13,7 @@ internal sealed class UserRewrite(ConfigLines lines, ConfigText text, SecurityOp
     /// <summary>The commands and categories that Redis lacks begin so, or have a dot.</summary>
     private static readonly string[] OwnNames =
     [
-        "raft", "feed", "pdel", "delif", "getrev", "raiserev", "slot", "sentinel", "commandlog", "client|capa", "latency|timeline", "script|show",
+        "raft", "feed", "pdel", "delif", "getrev", "raiserev", "slot", "sentinel", "commandlog", "client|capa", "latency|timeline", "script|show", "memory|prefixes",
         "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "cluster|takeover", "cluster|detach", "cluster|overview",
         "cluster|refusals", "cluster|leaving", "@json", "@search", "@bloom", "@timeseries",
     ];
