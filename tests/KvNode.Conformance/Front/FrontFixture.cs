@@ -18,7 +18,7 @@ public class FrontFixture : IDisposable
     protected FrontFixture(string[] flagsOfFirst)
     {
         // A slow machine must not end a wait for a shard. The confined program has too little memory for the longest value.
-        Shards = new ShardSet(3, shard => ["--leader-wait", "60000", "--memory", "2gb", "--http", "127.0.0.1:0", .. shard == 0 ? flagsOfFirst : []]);
+        Shards = new ShardSet(3, shard => ["--leader-wait", "60000", "--http", "127.0.0.1:0", .. shard == 0 ? flagsOfFirst : []], mebibytes: 2048);
         try
         {
             Standalone = NodeProcess.Start(_directory.Sub("data"), "--durability", "low");

@@ -129,11 +129,7 @@ public sealed class FrontKeyTests
         var value = new byte[mebibytes * MiB];
         new Random(mebibytes).NextBytes(value);
         var front = _shards.Front();
-        if (Record.Exception(() => Assert.Equal("+OK", front.Text("SET", key, value))) is { } failure)
-        {
-            Assert.Fail(string.Join('\n', [failure.ToString(), _shards.Data(1).Call("INFO", "stats", "clients").Text, .. _shards.Nodes.Select(static node => node.ErrorText)]));
-        }
-
+        Assert.Equal("+OK", front.Text("SET", key, value));
         _ = front.Post($"SET b 1; GET {key}; MGET b {key}; KEYS * WITHVALUES; GET b");
         front.ExpectNext("+OK");
         Assert.True(value.AsSpan().SequenceEqual(front.Read().Bytes));

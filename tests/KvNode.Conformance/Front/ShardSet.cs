@@ -16,7 +16,8 @@ public sealed class ShardSet : IDisposable
 
     /// <param name="count">With 1, the node meets nobody.</param>
     /// <param name="flagsOf">The further flags of each shard.</param>
-    public ShardSet(int count, Func<int, string[]>? flagsOf = null, SslClientAuthenticationOptions? tls = null)
+    /// <param name="mebibytes">The memory of each node. Unlike <c>--memory</c>, it also raises the limit of a confined program.</param>
+    public ShardSet(int count, Func<int, string[]>? flagsOf = null, SslClientAuthenticationOptions? tls = null, int? mebibytes = null)
     {
         _tls = tls;
         _fronts = [.. Enumerable.Range(0, count).Select(static _ => Ports.Free())];
@@ -25,7 +26,8 @@ public sealed class ShardSet : IDisposable
             for (var shard = 0; shard < count; shard++)
             {
                 string[] flags = ["--cluster-mode", "--balancer-addr", $"127.0.0.1:{_fronts[shard]}", .. flagsOf?.Invoke(shard) ?? []];
-                _nodes.Add(NodeProcess.Spawn(new NodeOptions { DataDirectory = _directory.Sub($"{shard}"), Arguments = flags, Tls = tls }, Ports.Free()));
+                var options = new NodeOptions { DataDirectory = _directory.Sub($"{shard}"), Arguments = flags, Tls = tls };
+                _nodes.Add(NodeProcess.Spawn(mebibytes is { } memory ? options.WithMemory(memory) : options, Ports.Free()));
             }
 
             _nodes.ForEach(static node => node.WaitUntilReady(RedisServers.Patience));
