@@ -15,7 +15,11 @@ internal sealed class VerifiedBackup
     private const int CopyBytes = 256 * 1024;
 
     // The store needs about so much for a key or an item, beside its name and its value.
-    private const int RecordBytes = 32;
+    private const int RecordBytes = 40;
+
+    // LMDB's usual page, and what a store and a log without any key take.
+    private const int PageBytes = 4096;
+    private const int EmptyStoreBytes = 1 << 20;
 
     private readonly Func<Stream> _open;
     private readonly long _bytes;
@@ -113,17 +117,24 @@ internal sealed class VerifiedBackup
     /// <returns>The <see cref="StateBytes"/>.</returns>
     private static long ReadToEnd(SnapshotReader reader)
     {
-        var bytes = 0L;
+        long bytes = EmptyStoreBytes;
         while (reader.MoveNext())
         {
-            bytes += RecordBytes + reader.Key.Length + (reader.ItemCount == 0 ? reader.ValueLength : 0);
+            bytes += BytesInPages(reader.Key.Length, reader.ItemCount == 0 ? reader.ValueLength : 0);
             while (reader.ItemCount > 0 && reader.MoveNextItem())
             {
-                bytes += RecordBytes + reader.ItemName.Length + reader.ValueLength;
+                bytes += BytesInPages(reader.ItemName.Length, reader.ValueLength);
             }
         }
 
         return bytes;
+    }
+
+    /// <summary>A page holds only whole records, and a value of more than half a page gets pages of its own.</summary>
+    private static long BytesInPages(int nameBytes, long valueBytes)
+    {
+        var bytes = RecordBytes + nameBytes + valueBytes;
+        return bytes <= PageBytes / 2 ? PageBytes / (PageBytes / bytes) : RecordBytes + nameBytes + ((bytes + PageBytes - 1) / PageBytes * PageBytes);
     }
 
     private sealed class CountedInput(Stream input, RestoreProgress progress) : InputStream
