@@ -49,6 +49,16 @@ public sealed class LogToolTests : IDisposable
     }
 
     [Fact]
+    public void ALongKeyIsListedAsItIs()
+    {
+        var key = new string('k', 5000);
+        using var node = NodeProcess.Start(Data);
+        using var client = node.Connect();
+        Assert.Equal(":1", client.Text("INCR", key));
+        Assert.Equal($"INCR \"{key}\"", Assert.Single(List("--command", "INCR"))[4]);
+    }
+
+    [Fact]
     public void ItSaysThatAScriptMayHaveChangedAKeyWithoutDeclaringIt()
     {
         using var node = NodeProcess.Start(Data);

@@ -112,9 +112,9 @@ internal sealed class Monitors
             }
         }
 
-        if (word.Length > ArgumentBytesMax)
+        if (word.Length > bytesMax)
         {
-            text.Raw(RespError.Compose("... ("u8, word.Length - ArgumentBytesMax, " more bytes)"u8));
+            text.Raw(RespError.Compose("... ("u8, word.Length - bytesMax, " more bytes)"u8));
         }
     }
 }
