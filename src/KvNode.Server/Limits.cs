@@ -265,6 +265,9 @@ internal static class Limits
     /// <summary>The parts of one PDEL or flush reach all shards within this time, also if the shards' clocks differ by the second that they may.</summary>
     public const int WipeSpanMilliseconds = 2000;
 
+    /// <summary><c>kvnode restore --into</c> spends so much memory on the names of the keys that clients have written after a deletion. That is about two million.</summary>
+    public const long LaterKeysBytesMax = 256L * MiB;
+
     /// <summary><c>kvnode restore --into</c> expects a replayed log to grow a store by its own length, but at most by this or by the size of the backup.
     /// A longer log mostly overwrites keys.</summary>
     public const long ScratchLogBytesMax = 1024L * MiB;

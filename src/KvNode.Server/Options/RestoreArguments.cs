@@ -16,7 +16,7 @@ internal sealed class RestoreArguments
     private readonly Option<string> _history = ToolCommand.Flag("--history", "NAME", "Chooses a history of the archive, by its name or its shard's id.");
     private readonly Option<bool> _allowUnencrypted = ToolCommand.Switch("--allow-unencrypted", "With `--backup-key-file`: also accepts objects that are not encrypted.");
     private readonly Option<bool> _allShards = ToolCommand.BareSwitch("--all-shards", "Restores all shards to one point in time, each into a directory in `--data`.");
-    private readonly Option<bool> _toEnd = ToolCommand.BareSwitch("--to-end", "With `--all-shards`: restores each shard to its own last entry.");
+    private readonly Option<bool> _toEnd = ToolCommand.BareSwitch("--to-end", "With `--all-shards` or `--into`: restores each shard to its own last entry.");
     private readonly Option<bool> _detach = ToolCommand.BareSwitch("--detach", "Makes a shard a standalone cluster, for a drill or for staging.");
     private readonly PutBackArguments _putBack;
     private readonly FlagTable _flags;
@@ -31,18 +31,18 @@ internal sealed class RestoreArguments
             Options =
             {
                 _toTime, _occurrence, _beforeEntry, _skipEntry, _skippedByNodes, _history, _allowUnencrypted, _allShards, _toEnd, _detach,
-                _putBack.Into, _putBack.Only, _putBack.Except, _putBack.Rename, _putBack.Database, _putBack.Replace, _putBack.DryRun, _putBack.OneShard,
-                flags.BackupKey, flags.BackupAddressing,
+                _putBack.Into, _putBack.Only, _putBack.Except, _putBack.Rename, _putBack.Database, _putBack.Replace, _putBack.DryRun, _putBack.List,
+                _putBack.OneShard, flags.BackupKey, flags.BackupAddressing,
             },
             Inherited = [flags.Config, flags.Data, flags.LogDirectory, flags.Address, flags.Advertise, flags.Memory, flags.WriteBuffer, flags.Compression],
-            Details = "It verifies the source first, and refuses a directory that has a node's data. By default it restores the newest state. "
-                + "With `--into` it needs scratch space for the whole store, in `--data` or else in TMPDIR. "
-                + "KVNODE_TARGET_USER and KVNODE_TARGET_PASSWORD, or REDISCLI_AUTH, keep the login off the command line. See docs/backup.md and docs/recovery.md.",
+            Details = "It refuses a damaged source, and a directory with a node's data. The default is the newest state. "
+                + "`--into` needs space for the whole store in `--data` or TMPDIR, and reads a login from "
+                + "KVNODE_TARGET_USER and KVNODE_TARGET_PASSWORD, or REDISCLI_AUTH. See docs/backup.md.",
             Examples =
             [
                 "restore state.bin --data restored",
                 "restore s3://backups/kvnode --data restored --to-time 2026-12-25T10:00:00Z",
-                "restore /mnt/backups --to-time 2026-12-25T10:00:00Z --only shop: --into 10.0.0.1:6379",
+                "restore /mnt/backups --to-time 2026-12-25T09:58:14.249Z --only shop: --into 10.0.0.1:6379",
             ],
             Read = Read,
         };

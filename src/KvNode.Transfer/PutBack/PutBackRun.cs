@@ -11,7 +11,7 @@ namespace KvNode.Transfer.PutBack;
 internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
 {
     private readonly SyncRules _rules = SyncOptions.Of(order.Rules, source: null, order.Target).Rules;
-    private readonly PutBackTally _tally = new(order);
+    private readonly PutBackTally _tally = new(order, output);
 
     // No prefix here begins with another one, so no key is walked twice.
     private readonly byte[][] _prefixes =
@@ -29,8 +29,13 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
     {
         using var target = new PutBackTarget(order.Target);
         target.Probe();
-        past.Build();
-        var total = CountKeys(past);
+        past.Build(_tally.ReportInterruption);
+        var (total, databases, unmatched) = Survey(past);
+
+        // A time that is far too early has no key at all, and the warning then names the right one.
+        var later = past.ReadLaterWrites(_rules.Keys.Has, databases);
+        RequireKeys(total, unmatched);
+        _tally.Begin(total, later is null ? null : later with { Keys = later.Keys.Select(AtTarget).ToHashSet() });
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
         try
         {
@@ -53,7 +58,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         }
 
         Invariant.Check(_tally.Total == total, "each key has one outcome");
-        _tally.Report(output);
+        _tally.Report();
         if (_tally[KeyOutcome.Refused] > 0)
         {
             throw new IOException($"not complete: {order.Target} has refused {PutBackTally.Keys(_tally[KeyOutcome.Refused])}");
@@ -63,23 +68,41 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
     private static bool LooksLikePattern(string prefix) => prefix.AsSpan().ContainsAny("*?[");
 
     /// <summary>A mistyped prefix beside a right one must not pass in silence, and neither must an exception that was meant as a pattern.</summary>
-    private long CountKeys(IPastState past)
+    private static void RequireKeys(long total, string? unmatched)
+    {
+        if (unmatched is not null)
+        {
+            var hint = LooksLikePattern(unmatched) ? "This is a prefix and no pattern: only a * at its end has a meaning"
+                : "Check the prefix, and choose a time just before the deletion, which 'kvnode log' shows";
+            throw new FileNotFoundException($"no key began with '{PrintableText.Of(unmatched)}' at that time, so nothing was put back. {hint}");
+        }
+
+        if (total == 0)
+        {
+            throw new FileNotFoundException("--except leaves out all keys of --only, so nothing was put back");
+        }
+    }
+
+    private (int Database, string Key) AtTarget((int Database, string Key) source) =>
+        (_rules.Databases.GetValueOrDefault(source.Database, source.Database), Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key))));
+
+    /// <returns>The number of chosen keys, their databases, and the first prefix that no key has.</returns>
+    private (long Total, HashSet<int> Databases, string? Unmatched) Survey(IPastState past)
     {
         var unmatched = order.Rules.Only.Concat(order.Rules.Except.Where(LooksLikePattern)).Select(static text => (Text: text, Bytes: Encoding.UTF8.GetBytes(text))).ToList();
         var total = 0L;
+        HashSet<int> databases = [];
         Walk(past, (view, key) =>
         {
-            total += _rules.Keys.Has(key) ? 1 : 0;
+            if (_rules.Keys.Has(key))
+            {
+                total++;
+                _ = databases.Add(view.Database);
+            }
+
             _ = unmatched.RemoveAll(prefix => key.AsSpan().StartsWith(prefix.Bytes));
         });
-        if (unmatched is [var (first, _), ..])
-        {
-            var hint = LooksLikePattern(first) ? "This is a prefix and no pattern: only a * at its end has a meaning"
-                : "Check the prefix, and choose a time before the deletion, which 'kvnode log' shows";
-            throw new FileNotFoundException($"no key began with '{PrintableText.Of(first)}' at that time, so nothing was put back. {hint}");
-        }
-
-        return total > 0 ? total : throw new FileNotFoundException("--except leaves out all keys of --only, so nothing was put back");
+        return (total, databases, unmatched.FirstOrDefault().Text);
     }
 
     /// <summary>Goes over the keys with the prefixes as they were then, also those that have expired since.</summary>

@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table.Features;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.PutBack;
 
@@ -24,10 +26,18 @@ internal enum KeyOutcome
 }
 
 /// <summary>Counts the keys of each outcome, and keeps a few names for the report.</summary>
-internal sealed class PutBackTally(PutBackOrder order)
+internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 {
     private readonly long[] _counts = new long[Enum.GetValues<KeyOutcome>().Length];
     private readonly List<(KeyOutcome Outcome, string Text)> _examples = [];
+
+    // The keys that come back although a client has written or deleted them after the deletion.
+    private readonly List<string> _changedExamples = [];
+    private long _changed;
+    private LaterChanges? _later;
+
+    // The number of all keys; 0 while the state is being built.
+    private long _expected;
 
     public long Total { get; private set; }
 
@@ -43,6 +53,9 @@ internal sealed class PutBackTally(PutBackOrder order)
 
     public static string Keys(long count) => string.Create(CultureInfo.InvariantCulture, $"{count:n0} {(count == 1 ? "key" : "keys")}");
 
+    /// <param name="later">Its keys have their names and databases at the target.</param>
+    public void Begin(long expected, LaterChanges? later) => (_expected, _later) = (expected, later);
+
     /// <param name="reason">The target's error.</param>
     public void Add(KeyOutcome outcome, int database, ReadOnlySpan<byte> key, string? reason = null)
     {
@@ -51,18 +64,40 @@ internal sealed class PutBackTally(PutBackOrder order)
         {
             _examples.Add((outcome, reason is null ? Describe(database, key) : $"{Describe(database, key)} ({PrintableText.Of(reason)})"));
         }
+
+        var comesBack = outcome == KeyOutcome.Written || (outcome == KeyOutcome.Existing && order.Replaces);
+        var isChanged = comesBack && _later is { Keys.Count: > 0 } && _later.Keys.Contains((database, Encoding.Latin1.GetString(key)));
+        if (isChanged && ++_changed <= TransferLimits.PutBackShownKeysMax)
+        {
+            _changedExamples.Add(Describe(database, key));
+        }
+
+        if (order.ListsKeys)
+        {
+            using var name = new RespWriter();
+            Monitors.Quote(name, key, bytesMax: int.MaxValue);
+            output.WriteLine($"{(isChanged ? "changed" : WordFor(outcome))}\t{database}\t\"{Encoding.Latin1.GetString(name.Written)}\"");
+        }
     }
 
-    public void Report(TextWriter output)
+    /// <summary>Any thread. The target may already have keys whose replies are still on their way.</summary>
+    public void ReportInterruption() => output.WriteLine(order.IsDryRun || _expected == 0
+        ? "INTERRUPTED: nothing was put back"
+        : string.Create(CultureInfo.InvariantCulture, $"INTERRUPTED: at least {this[KeyOutcome.Written]:n0} of {Keys(_expected)} were put back")
+            + ". Run the same command again to finish");
+
+    public void Report()
     {
         if (order.IsDryRun)
         {
-            Name(KeyOutcome.Written, "missing now", output);
+            Name(KeyOutcome.Written, "missing now");
         }
 
-        Name(KeyOutcome.Existing, order.Replaces ? "to be replaced" : "kept as they are now", output);
-        Name(KeyOutcome.Feed, "change feeds, which FEED CREATE makes again", output);
-        Name(KeyOutcome.Refused, "refused", output);
+        Name(KeyOutcome.Existing, order.Replaces ? "to be replaced" : "kept as they are now");
+        Name(KeyOutcome.Feed, "change feeds, which FEED CREATE makes again");
+        Name(KeyOutcome.Refused, "refused");
+        var effect = order.IsDryRun ? "would be put back" : "put back";
+        Name($"WARNING: {Keys(_changed)} {effect}, although written or deleted by a client after {_later?.Deletion}", _changedExamples, _changed);
         var written = this[KeyOutcome.Written] + (order.Replaces ? this[KeyOutcome.Existing] : 0);
         var done = written == 1 ? "was" : "were";
         List<string> parts = [$"{Keys(written)} {(order.IsDryRun ? "would be" : done)} put back"];
@@ -87,13 +122,24 @@ internal sealed class PutBackTally(PutBackOrder order)
     private string Phrase(KeyOutcome outcome, string ofOne, string ofMany) =>
         string.Create(CultureInfo.InvariantCulture, $"{this[outcome]:n0} {(this[outcome] == 1 ? ofOne : ofMany)}");
 
-    private void Name(KeyOutcome outcome, string title, TextWriter output)
+    private string WordFor(KeyOutcome outcome) => outcome switch
     {
-        var names = _examples.Where(example => example.Outcome == outcome).Select(static example => example.Text).ToList();
+        KeyOutcome.Written => "back",
+        KeyOutcome.Existing => order.Replaces ? "back" : "kept",
+        KeyOutcome.Expired => "expired",
+        KeyOutcome.Feed => "feed",
+        _ => "refused",
+    };
+
+    private void Name(KeyOutcome outcome, string title) =>
+        Name(title, [.. _examples.Where(example => example.Outcome == outcome).Select(static example => example.Text)], this[outcome]);
+
+    private void Name(string title, List<string> names, long count)
+    {
         if (names.Count > 0)
         {
-            var more = this[outcome] - names.Count;
-            output.WriteLine($"{title}: {string.Join(", ", names)}{(more > 0 ? string.Create(CultureInfo.InvariantCulture, $" and {more:n0} more") : "")}");
+            var more = string.Create(CultureInfo.InvariantCulture, $" and {count - names.Count:n0} more{(order.ListsKeys ? "" : " (--list names all)")}");
+            output.WriteLine($"{title}: {string.Join(", ", names)}{(count > names.Count ? more : "")}");
         }
     }
 }

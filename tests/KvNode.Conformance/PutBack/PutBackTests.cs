@@ -133,6 +133,8 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
             tool.Signal(signal);
             Assert.NotEqual(0, tool.WaitForExit(RedisServers.Patience));
         });
+        var farewell = "INTERRUPTED: at least 0 of 2 keys were put back. Run the same command again";
+        Assert.Equal(signal != 9, tool.OutputText.Contains(farewell, StringComparison.Ordinal));
         Assert.Equal(signal == 9, Directory.Exists(_rig.Scratch));
         var draft = Assert.Single(_client.Call("KEYS", "shop:list*").Texts());
         Assert.InRange(_client.Call("PTTL", draft).Integer, 1, 120_000);
@@ -140,6 +142,59 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
 
         _ = _rig.Run(0, file, Port, "--only", "shop:");
         _client.Expect("LLEN shop:list; GET shop:small", $":{ListLength} 'old'");
+    }
+
+    [Fact]
+    public void AnInterruptedRunCountsTheKeysThatAreBack()
+    {
+        // The keys of a database are sent together, so both are back before the third one is held.
+        Run(Port, $"MSET shop:a 1 shop:b 2; SELECT 1; SET shop:c {Middle}");
+        var file = _rig.BackUp(Port);
+        _client.Expect("FLUSHALL", "+OK");
+        using var relay = new HoldingRelay(Port, Middle);
+        using var tool = _rig.Start(file, relay.Port, "--only", "shop:");
+        relay.WhileHeld(() =>
+        {
+            tool.Signal(15);
+            Assert.NotEqual(0, tool.WaitForExit(RedisServers.Patience));
+        });
+        Assert.Contains("INTERRUPTED: at least 2 of 3 keys were put back", tool.OutputText, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void TheLaterLogShowsATimeThatIsTooEarlyAndKeysThatClientsHaveDeletedSince()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("SET other 1", "+OK");
+        PutBackRig.AwaitArchive(client);
+        var empty = PutBackRig.Now(client);
+        client.Expect("MSET shop:a 1 shop:b 1", "+OK");
+        var early = PutBackRig.Now(client);
+
+        // Only the last two commands concern the chosen keys.
+        client.Expect("SELECT 5; FLUSHDB; SELECT 0; PDEL shop:tmp:*; SET shop:tmp:a 1; SET other 2; MSET shop:c 1 shop:d 1; SET shop:e 1", "+OK +OK +OK :0 +OK +OK +OK +OK");
+        _ = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*; DEL shop:a; SET shop:b new PX 1; SET shop:c new; SELECT 5; DEL shop:d; SELECT 0", ":6 :0 +OK +OK +OK :0 +OK");
+        client.Until("EXISTS shop:b", ":0");
+        PutBackRig.AwaitArchive(client);
+
+        var warned = PutBack(0, "--to-time", early, "--dry-run");
+        Assert.Matches(@"too early to undo the PDEL 'shop:\*' of .*: it leaves out 2 writes", warned);
+        var time = warned.Split("use --to-time ")[1].Split('\n')[0];
+        Assert.Contains($"3 writes to these keys before that deletion. To include them, use --to-time {time}", PutBack(ExitCodes.NoInput, "--to-time", empty), StringComparison.Ordinal);
+        Assert.Matches($"--to-time is missing.* use --to-time {time}", PutBack(ExitCodes.NoInput));
+        Assert.Contains("0 keys were put back, 1 exists", PutBack(0, "--to-end"), StringComparison.Ordinal);
+
+        var plan = PutBack(0, "--to-time", time, "--dry-run", "--list");
+        Assert.DoesNotContain("too early", plan, StringComparison.Ordinal);
+        Assert.Contains("changed\t0\t\"shop:a\"\nchanged\t0\t\"shop:b\"\nkept\t0\t\"shop:c\"\nback\t0\t\"shop:d\"\nback\t0\t\"shop:e\"\n", plan, StringComparison.Ordinal);
+        Assert.Matches("WARNING: 2 keys would be put back, although .* PDEL .*: 'shop:a', 'shop:b'\n", plan);
+        Assert.Matches("WARNING: 3 keys would be .*: 'old:a' in database 2", PutBack(0, "--to-time", time, "--dry-run", "--rename", "shop:=old:", "--database", "0=2"));
+        Assert.Matches("WARNING: 2 keys put back, although .*\n4 keys were put back", PutBack(0, "--to-time", time));
+        client.Expect("MGET shop:c shop:e", "['new', '1']");
+
+        string PutBack(int exitCode, params string[] flags) => _rig.Run(exitCode, _rig.Archive, source.Port, ["--only", "shop:", "--except", "shop:tmp:", .. flags]);
     }
 
     [Fact]

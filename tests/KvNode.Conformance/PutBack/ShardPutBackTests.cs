@@ -55,6 +55,29 @@ public sealed class ShardPutBackTests : IDisposable
     }
 
     [Fact]
+    public void AWrongTimeOrAnEntryLeadsToTheTimeThatHasTheWritesOfAllShards()
+    {
+        AwaitArchive();
+        _front.Expect("SET shop:cart:first 1", "+OK");
+        var early = PutBackRig.Now(_front);
+        FillCarts();
+        _ = PutBackRig.Now(_front);
+        _front.Expect("PDEL shop:cart:*; DEL shop:cart:7 shop:cart:8 shop:cart:9", $":{Carts + 1} :0");
+        AwaitArchive();
+        var port = _shards.FrontPort(0);
+        var log = Tool.RunOk(Repository.NodeBinary, ["log", _rig.Archive, "--command", "PDEL"]);
+        Assert.Contains("sort -s -k 2,2", log.Errors, StringComparison.Ordinal);
+        var refusal = _rig.Run(ExitCodes.Usage, _rig.Archive, port, "--only", "shop:", "--before-entry", log.Text.Split('\t')[0]);
+        Assert.Contains("Give --to-time instead", refusal, StringComparison.Ordinal);
+
+        var warned = Run(0, port, early);
+        Assert.Contains($"it leaves out {Carts} writes", warned, StringComparison.Ordinal);
+        var output = Run(0, port, warned.Split("use --to-time ")[1].Split('\n')[0]);
+        Assert.DoesNotContain("too early", output, StringComparison.Ordinal);
+        Assert.Matches($"WARNING: 3 keys put back, although .*'shop:cart:8'.*\n{Carts} keys were put back, 1 exists", output);
+    }
+
+    [Fact]
     public void TheFileOfOneShardDoesNotPassForAll()
     {
         Fill();
@@ -74,9 +97,11 @@ public sealed class ShardPutBackTests : IDisposable
 
     private void AwaitArchive() => PutBackRig.AwaitArchive(_shards.Data(0), _shards.Data(1), _shards.Data(2));
 
+    private void FillCarts() => SampleKeys.Run(_shards.FrontPort(0), string.Join(';', Enumerable.Range(0, Carts).Select(static i => $"SET shop:cart:{i} {i}")));
+
     private void Fill()
     {
-        SampleKeys.Run(_shards.FrontPort(0), string.Join(';', Enumerable.Range(0, Carts).Select(static i => $"SET shop:cart:{i} {i}")));
+        FillCarts();
         SampleKeys.Run(_shards.FrontPort(0), """
             SET shop:cart:{a} a; SET shop:cart:{b} b; SET shop:cart:{c} c; SET shop:name n
             SETRANGE shop:cart:long 700000 e; SETRANGE shop:long 700000 e; SELECT 1; SET shop:one 1

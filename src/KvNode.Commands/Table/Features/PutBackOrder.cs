@@ -13,20 +13,34 @@ internal sealed record PutBackOrder(ServerAddress Target, SyncPair Rules)
     public bool Replaces { get; init; }
 
     public bool IsDryRun { get; init; }
+
+    /// <summary>The output has a line for each key.</summary>
+    public bool ListsKeys { get; init; }
 }
 
 /// <summary>The earlier state from which a <see cref="PutBackOrder"/> takes its keys.</summary>
 internal interface IPastState
 {
     /// <summary>Restores the state, which can take long.</summary>
-    void Build();
+    /// <param name="interrupted">Another thread calls it if a signal ends the process before this state is disposed.</param>
+    void Build(Action interrupted);
 
     /// <summary>Opens the store of one shard after the other. Each key counts only in the store that has its slot.</summary>
     void Visit(Action<Store, SlotSet> read);
 
+    /// <summary>Reads the archive's log after this state, and warns if the state lacks writes that a later deletion has removed.</summary>
+    /// <param name="databases">The databases in which this state has chosen keys.</param>
+    /// <returns>Null: no later deletion of these keys is known.</returns>
+    LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases);
+
     /// <returns>Takes the number of keys that are done.</returns>
     Action<long> BeginProgress(string step, long keys);
 }
+
+/// <summary>The keys that clients have written or deleted after a <see cref="Wipe"/>.</summary>
+/// <param name="Deletion">The wipe, for people.</param>
+/// <param name="Keys">A name has one character for each byte.</param>
+internal sealed record LaterChanges(string Deletion, IReadOnlySet<(int Database, string Key)> Keys);
 
 /// <summary>A command that deletes keys without naming them: PDEL, FLUSHDB or FLUSHALL.</summary>
 /// <param name="Pattern">Null: all keys.</param>

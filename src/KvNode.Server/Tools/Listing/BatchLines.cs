@@ -2,8 +2,6 @@ using System.Text;
 using KvNode.Archive;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Entries;
-using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Server.Options;
@@ -14,11 +12,8 @@ namespace KvNode.Server.Tools;
 /// <summary>Writes a line for each command of a batch that a query asks for: index, time, user, database and command, with tabs between them.</summary>
 internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter lines)
 {
-    private const string UnknownUser = "(unknown)";
-    private const string NodeUser = "(node)";
-
     private readonly KeyMatcher? _key = query.Key is { } key ? new KeyMatcher(Encoding.UTF8.GetBytes(key)) : null;
-    private ArgRange[] _ranges = new ArgRange[16];
+    private readonly LoggedCommands _commands = new(table);
 
     public long Count { get; private set; }
 
@@ -34,47 +29,21 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
     /// <exception cref="InvalidDataException">The payload is malformed.</exception>
     public void Write(ulong index, long timeMs, ReadOnlySpan<byte> payload)
     {
-        var header = EntryHeader.Read(payload);
-        var rest = EntryHeader.CommandsOf(payload);
-        var users = header.HasUsers ? BatchUsers.Read(payload, header) : null;
-        var verdicts = ReserveVerdicts.Read(payload, header);
-        var (database, command, leftOfTransaction) = ("0", -1, 0u);
-        while (!rest.IsEmpty)
+        var repeatsWrites = EntryHeader.Read(payload).RepeatsWrites;
+        _commands.Read(index, payload, (user, database, row, args) =>
         {
-            if (!CommandReader.TryParse(rest, ref _ranges, out var args, out var consumed) || !table.TryFindRow(args, out var row))
-            {
-                throw new InvalidDataException($"entry {index} holds a command that this program does not know");
-            }
-
-            rest = rest[consumed..];
-            if (row.Name == "SELECT")
-            {
-                database = Encoding.Latin1.GetString(args[1]);
-                continue;
-            }
-
-            (command, leftOfTransaction) = leftOfTransaction > 0 ? (command, leftOfTransaction - 1) : (command + 1, 0);
-            if (row is TransactionCommand)
-            {
-                leftOfTransaction = TransactionHeader.ReadCount(args);
-                continue;
-            }
-
-            var user = users?.ElementAtOrDefault(command).Name ?? RunAsCommands.UserOf(row, args) ?? UnknownUser;
-            user = user.Length == 0 ? NodeUser : user;
-            row = RunAsCommands.SentBy(row, ref args);
-            if (verdicts.ElementAtOrDefault(command) != ReserveVerdicts.Refused && IsOfWantedUser(user) && IsWanted(row, args))
+            if (IsOfWantedUser(user) && IsWanted(row, args))
             {
                 Count++;
-                InRepeatingBatches += header.RepeatsWrites ? 1 : 0;
-                ClientWrites += row.IsOfNodes || row.Flags.HasFlag(CommandFlags.ReadOnly) ? 0 : 1;
+                InRepeatingBatches += repeatsWrites ? 1 : 0;
+                ClientWrites += LoggedCommands.IsClientWrite(row) ? 1 : 0;
                 lines.Raw(Encoding.ASCII.GetBytes($"{index}\t{Moment.Text(timeMs)}\t"));
                 Monitors.Quote(lines, Encoding.Latin1.GetBytes(user));
                 lines.Raw(Encoding.ASCII.GetBytes($"\t{database}\t{row.Name.Replace('|', ' ')}"));
                 WriteArguments(row, args);
                 lines.Raw("\n"u8);
             }
-        }
+        });
     }
 
     /// <summary>These reach keys that they do not name, so each can be the answer to the question who changed a key.</summary>

@@ -141,6 +141,11 @@ internal sealed class LogTool : IDisposable
 
         var lacks = wanted.ConvertAll(history => ListHistory(history, isOldest: history == lines[0][0], newest.Contains(history))).OfType<string>().ToList();
         lacks.AddRange(MissingShard.In(roster).Where(static shard => shard.HasSlots).Select(static shard => $"the list is not whole: {shard.Text}"));
+        if (lines.Count > 1 && _lines.Count > 1)
+        {
+            Note("the shards are listed one after the other, so the first line need not be the earliest. 'sort -s -k 2,2' orders the lines by time");
+        }
+
         if (unencrypted > 0 && store.KeyId is not null)
         {
             Note("WARNING: some segments are not encrypted, so --backup-key-file cannot show that they are authentic");

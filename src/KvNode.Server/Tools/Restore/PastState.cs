@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Archive;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
+using KvNode.Archive.Stores;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Server.Hosting;
@@ -16,11 +17,14 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
 {
     private readonly List<Part> _parts = [];
     private readonly List<IDisposable> _owned = [];
+
+    // The log of each part has its later entries. A backup file has none.
+    private readonly List<(IObjectStore Store, History History, ulong RestoredIndex)> _logs = [];
     private ScratchDirectory? _scratch;
 
-    public void Build()
+    public void Build(Action interrupted)
     {
-        _scratch = new ScratchDirectory(options.DataDirectory);
+        _scratch = new ScratchDirectory(options.DataDirectory, interrupted);
         var inScratch = options with { DataDirectory = _scratch.Location, LogDirectory = _scratch.Location };
         if (Directory.Exists(options.From) && Directory.GetFiles(options.From, "shard-*.bin") is [_, ..] files)
         {
@@ -28,7 +32,7 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         }
         else if (!TryBuildShards(inScratch))
         {
-            BuildEach([inScratch]);
+            BuildOne(inScratch);
         }
 
         RequireAllSlots();
@@ -39,8 +43,20 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
 
         if (RecentWipes.DescribeLast(_parts.ConvertAll(static part => part.Wipes)) is { } last)
         {
+            if (options is { ToTimeMs: null, BeforeEntry: null, SkippedEntry.Index: 0, IsToEnd: false })
+            {
+                throw new MomentNotFoundException($"--to-time is missing, so nothing was put back: {last}. To take the newest state as it is, add --to-end");
+            }
+
             output.WriteLine($"WARNING: {last}");
         }
+    }
+
+    public LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases)
+    {
+        var later = new LaterWrites(order, isChosen, output);
+        _logs.ForEach(log => later.Read(log.Store, log.History, log.RestoredIndex));
+        return later.Report(databases);
     }
 
     public void Visit(Action<Store, SlotSet> read)
@@ -81,6 +97,7 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         }
 
         _parts.AddRange(replay.Shards.Select(shard => new Part(shard.Open, replay.SlotsOf(shard), shard.Table.Rule, shard.Wipes)));
+        replay.Shards.ForEach(shard => _logs.Add((replay.Store, shard.History, shard.LastIndex)));
         output.WriteLine($"read {_parts.Count} shards as they were at {(options.IsToEnd ? "their ends" : Moment.Text(replay.Histories.TimeMs))}");
         return true;
     }
@@ -94,6 +111,30 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
 
         using var store = ArchiveSource.OpenStore(options, output);
         return Histories.Named(store, options.History).Exists(history => ShardNote.TryRead(store, history) is not null);
+    }
+
+    /// <summary>The usual advice for an archive of shards is --all-shards, which takes no entry.</summary>
+    private void BuildOne(RestoreOptions inScratch)
+    {
+        try
+        {
+            BuildEach([inScratch]);
+        }
+        catch (HistoryChoiceException) when (options is { History: null, IsOfOneShard: false } && (options.BeforeEntry ?? options.SkippedEntry.Index) > 0)
+        {
+            using var store = ArchiveSource.OpenStore(options, output);
+            var all = Histories.LoadAll(store);
+            if (new ShardRoster(all).ListLines().Count <= 1)
+            {
+                throw;
+            }
+
+            throw new HistoryChoiceException(
+                $"{store.Location} has several shards, and each numbers its own entries",
+                all,
+                "Give --to-time instead, a millisecond before the earliest time that 'kvnode log' shows for the deletion. "
+                + "To take the keys of only one shard, add --one-shard and --history");
+        }
     }
 
     /// <param name="sources">One history, or one file for each shard.</param>
@@ -120,6 +161,11 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
             }
 
             _parts.Add(new Part(() => new RestoredState(source, target, backup: null, output), state.Slots, SpreadRule.Of(state.Store), state.Wipes));
+            if (plan.History is { } history)
+            {
+                _logs.Add((history.Store, history, plan.LastIndex));
+            }
+
             output.WriteLine($"read the keys as they were after entry {plan.LastIndex}, {Moment.OfState(state.Store.ClockOffset.ToWall(state.Store.ClockMs))}");
         }
     }

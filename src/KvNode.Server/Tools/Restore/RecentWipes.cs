@@ -37,10 +37,27 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
         ? Describe(last, shards, "is part of the restored state, so its keys do not come back")
         : null;
 
-    public void Add(Wipe wipe)
+    public static byte[] PrefixOf(Wipe wipe) => KeyPattern.PrefixOf(wipe.Pattern);
+
+    public static bool AreAlike(Wipe first, Wipe second) => first.Command == second.Command && first.Pattern.AsSpan().SequenceEqual(second.Pattern);
+
+    /// <summary>For people: the command and its time.</summary>
+    public static string NameOf(Wipe wipe)
+    {
+        var pattern = wipe.Pattern is null ? "" : $" '{PrintableText.Of(Encoding.UTF8.GetString(wipe.Pattern))}'";
+        return $"the {wipe.Command}{pattern} of {Moment.Text(wipe.WallMs)}";
+    }
+
+    /// <summary>The command may have deleted a key with one of the prefixes.</summary>
+    public bool IsAbout(Wipe wipe)
     {
         var deleted = PrefixOf(wipe);
-        if (!Array.Exists(_prefixes, prefix => prefix.AsSpan().StartsWith(deleted) || deleted.AsSpan().StartsWith(prefix)))
+        return Array.Exists(_prefixes, prefix => prefix.AsSpan().StartsWith(deleted) || deleted.AsSpan().StartsWith(prefix));
+    }
+
+    public void Add(Wipe wipe)
+    {
+        if (!IsAbout(wipe))
         {
             return;
         }
@@ -52,16 +69,11 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
         }
     }
 
-    private static byte[] PrefixOf(Wipe wipe) => KeyPattern.PrefixOf(wipe.Pattern);
-
-    private static bool AreAlike(Wipe first, Wipe second) => first.Command == second.Command && first.Pattern.AsSpan().SequenceEqual(second.Pattern);
-
     private static string Describe(Wipe wipe, IEnumerable<RecentWipes> shards, string effect)
     {
         var firstMs = shards.SelectMany(static shard => shard._wipes)
             .Where(other => AreAlike(wipe, other) && other.WallMs > wipe.WallMs - Limits.WipeSpanMilliseconds)
             .Min(static other => other.WallMs);
-        var pattern = wipe.Pattern is null ? "" : $" '{PrintableText.Of(Encoding.UTF8.GetString(wipe.Pattern))}'";
-        return $"the {wipe.Command}{pattern} of {Moment.Text(firstMs)} {effect}. To undo it, use --to-time {Moment.Text(firstMs - 1)}";
+        return $"{NameOf(wipe with { WallMs = firstMs })} {effect}. To undo it, use --to-time {Moment.Text(firstMs - 1)}";
     }
 }

@@ -29,8 +29,9 @@ internal sealed class ScratchDirectory : IDisposable
     private readonly PosixSignalRegistration[] _signals;
 
     /// <param name="parent">If it is missing, it is made, and deleted in the end.</param>
+    /// <param name="interrupted">A signal calls it after the deletion, just before the process ends.</param>
     /// <exception cref="CannotCreateException">The directory above it is missing too, or this user may not write there.</exception>
-    public ScratchDirectory(string parent)
+    public ScratchDirectory(string parent, Action interrupted)
     {
         _parent = Path.TrimEndingDirectorySeparator(Path.GetFullPath(parent));
         Location = Path.Combine(_parent, NamePrefix + RandomNumberGenerator.GetHexString(16, lowercase: true));
@@ -57,7 +58,11 @@ internal sealed class ScratchDirectory : IDisposable
             throw new CannotCreateException($"cannot make a scratch directory in '{_parent}': {e.Message.TrimEnd('.')}. Name another place with --data");
         }
 
-        _signals = Array.ConvertAll([PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP], signal => PosixSignalRegistration.Create(signal, _ => TryDelete()));
+        _signals = Array.ConvertAll([PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP], signal => PosixSignalRegistration.Create(signal, _ =>
+        {
+            TryDelete();
+            interrupted();
+        }));
     }
 
     public string Location { get; }
