@@ -35,7 +35,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         // A time that is far too early has no key at all, and the warning then names the right one.
         var later = past.ReadLaterWrites(_rules.Keys.Has, databases);
         RequireKeys(total, unmatched);
-        _tally.Begin(total, later is null ? null : later with { Keys = later.Keys.Select(AtTarget).ToHashSet() });
+        _tally.Begin(total, later is null ? null : later with { Keys = AtTarget(later.Keys) });
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
         try
         {
@@ -83,8 +83,18 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         }
     }
 
-    private (int Database, string Key) AtTarget((int Database, string Key) source) =>
-        (_rules.Databases.GetValueOrDefault(source.Database, source.Database), Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key))));
+    /// <summary>A key that gets another name or database is a copy, which no client has superseded.</summary>
+    private Dictionary<(int Database, string Key), bool> AtTarget(IReadOnlyDictionary<(int Database, string Key), bool> changed)
+    {
+        Dictionary<(int Database, string Key), bool> atTarget = [];
+        foreach (var (source, isSuperseded) in changed)
+        {
+            var target = (_rules.Databases.GetValueOrDefault(source.Database, source.Database), Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key))));
+            atTarget[target] = isSuperseded && target == source;
+        }
+
+        return atTarget;
+    }
 
     /// <returns>The number of chosen keys, their databases, and the first prefix that no key has.</returns>
     private (long Total, HashSet<int> Databases, string? Unmatched) Survey(IPastState past)

@@ -15,6 +15,9 @@ internal enum KeyOutcome
     /// <summary>The target has a key of its name.</summary>
     Existing,
 
+    /// <summary>It is missing, and stays so: a client has deleted it since, or has given it a value that is gone too.</summary>
+    Superseded,
+
     /// <summary>Its TTL has run out since, or that of all its fields.</summary>
     Expired,
 
@@ -56,9 +59,15 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     /// <param name="later">Its keys have their names and databases at the target.</param>
     public void Begin(long expected, LaterChanges? later) => (_expected, _later) = (expected, later);
 
+    /// <summary>A client's later deletion is a newer write too, so only <c>--replace</c> undoes it.</summary>
+    public bool StaysAway(int database, ReadOnlySpan<byte> key) =>
+        !order.Replaces && _later is { Keys.Count: > 0 } && _later.Keys.GetValueOrDefault((database, Encoding.Latin1.GetString(key)));
+
+    /// <param name="outcome">For a key that <see cref="StaysAway"/>, <see cref="KeyOutcome.Written"/> only says that it is missing.</param>
     /// <param name="reason">The target's error.</param>
     public void Add(KeyOutcome outcome, int database, ReadOnlySpan<byte> key, string? reason = null)
     {
+        outcome = outcome == KeyOutcome.Written && StaysAway(database, key) ? KeyOutcome.Superseded : outcome;
         Total++;
         if (++_counts[(int)outcome] <= TransferLimits.PutBackShownKeysMax)
         {
@@ -66,7 +75,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
 
         var comesBack = outcome == KeyOutcome.Written || (outcome == KeyOutcome.Existing && order.Replaces);
-        var isChanged = comesBack && _later is { Keys.Count: > 0 } && _later.Keys.Contains((database, Encoding.Latin1.GetString(key)));
+        var isChanged = comesBack && _later is { Keys.Count: > 0 } && _later.Keys.ContainsKey((database, Encoding.Latin1.GetString(key)));
         if (isChanged && ++_changed <= TransferLimits.PutBackShownKeysMax)
         {
             _changedExamples.Add(Describe(database, key));
@@ -94,6 +103,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
 
         Name(KeyOutcome.Existing, order.Replaces ? "to be replaced" : "kept as they are now");
+        Name(KeyOutcome.Superseded, $"deleted or overwritten by a client after {_later?.Deletion}, so only --replace puts them back");
         Name(KeyOutcome.Feed, "change feeds, which FEED CREATE makes again");
         Name(KeyOutcome.Refused, "refused");
         var effect = order.IsDryRun ? "would be put back" : "put back";
@@ -111,6 +121,11 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
 
         parts.Add(Phrase(KeyOutcome.Expired, "has expired", "have expired"));
+        if (this[KeyOutcome.Superseded] > 0)
+        {
+            parts.Add(Phrase(KeyOutcome.Superseded, "stays deleted", "stay deleted"));
+        }
+
         if (this[KeyOutcome.Feed] > 0)
         {
             parts.Add(Phrase(KeyOutcome.Feed, "feed is left out", "feeds are left out"));
@@ -126,6 +141,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     {
         KeyOutcome.Written => "back",
         KeyOutcome.Existing => order.Replaces ? "back" : "kept",
+        KeyOutcome.Superseded => "deleted",
         KeyOutcome.Expired => "expired",
         KeyOutcome.Feed => "feed",
         _ => "refused",

@@ -40,7 +40,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         {
             tally.Add(KeyOutcome.Feed, database, name);
         }
-        else if (order.IsDryRun)
+        else if (order.IsDryRun || tally.StaysAway(database, name))
         {
             Queue(Exists(name));
         }

@@ -1,3 +1,4 @@
+using System.Globalization;
 using KvNode.Conformance.Front;
 using KvNode.Testing;
 using static KvNode.Conformance.SampleKeys;
@@ -176,6 +177,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         client.Expect("SELECT 5; FLUSHDB; SELECT 0; PDEL shop:tmp:*; SET shop:tmp:a 1; SET other 2; MSET shop:c 1 shop:d 1; SET shop:e 1", "+OK +OK +OK :0 +OK +OK +OK +OK");
         _ = PutBackRig.Now(client);
         client.Expect("PDEL shop:*; DEL shop:a; SET shop:b new PX 1; SET shop:c new; SELECT 5; DEL shop:d; SELECT 0", ":6 :0 +OK +OK +OK :0 +OK");
+        client.Expect("EXPIRE shop:e 100; SET shop:e new XX", ":0 nil");
         client.Until("EXISTS shop:b", ":0");
         PutBackRig.AwaitArchive(client);
 
@@ -188,11 +190,13 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
 
         var plan = PutBack(0, "--to-time", time, "--dry-run", "--list");
         Assert.DoesNotContain("too early", plan, StringComparison.Ordinal);
-        Assert.Contains("changed\t0\t\"shop:a\"\nchanged\t0\t\"shop:b\"\nkept\t0\t\"shop:c\"\nback\t0\t\"shop:d\"\nback\t0\t\"shop:e\"\n", plan, StringComparison.Ordinal);
-        Assert.Matches("WARNING: 2 keys would be put back, although .* PDEL .*: 'shop:a', 'shop:b'\n", plan);
-        Assert.Matches("WARNING: 3 keys would be .*: 'old:a' in database 2", PutBack(0, "--to-time", time, "--dry-run", "--rename", "shop:=old:", "--database", "0=2"));
-        Assert.Matches("WARNING: 2 keys put back, although .*\n4 keys were put back", PutBack(0, "--to-time", time));
-        client.Expect("MGET shop:c shop:e", "['new', '1']");
+        Assert.Contains("deleted\t0\t\"shop:a\"\ndeleted\t0\t\"shop:b\"\nkept\t0\t\"shop:c\"\nback\t0\t\"shop:d\"\nchanged\t0\t\"shop:e\"\n", plan, StringComparison.Ordinal);
+        Assert.Matches("only --replace puts them back: 'shop:a', 'shop:b'\nWARNING: 1 key would be put back, although .* PDEL .*: 'shop:e'\n", plan);
+        Assert.Matches("WARNING: 4 keys would be .*: 'old:a' in database 2", PutBack(0, "--to-time", time, "--dry-run", "--rename", "shop:=old:", "--database", "0=2"));
+        Assert.Contains("2 keys were put back, 1 exists and stays, 0 have expired, 2 stay deleted.", PutBack(0, "--to-time", time), StringComparison.Ordinal);
+        client.Expect("MGET shop:a shop:b shop:c shop:d shop:e", "[nil, nil, 'new', '1', '1']");
+        _ = PutBack(0, "--to-time", time, "--replace");
+        client.Expect("MGET shop:a shop:b shop:c", "['1', '1', '1']");
 
         string PutBack(int exitCode, params string[] flags) => _rig.Run(exitCode, _rig.Archive, source.Port, ["--only", "shop:", "--except", "shop:tmp:", .. flags]);
     }
@@ -213,19 +217,33 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         Assert.Empty(Directory.GetFileSystemEntries(empty));
     }
 
-    [Fact]
-    public void TooLittleScratchSpaceIsAnErrorBeforeAnythingIsWritten()
+    /// <summary>A value of 2,100 bytes takes a whole page, and one of 1,400 bytes half of one.</summary>
+    [Theory]
+    [InlineData(20)]
+    [InlineData(1400)]
+    [InlineData(2100)]
+    public void TooLittleScratchSpaceIsAnErrorBeforeAnythingIsWrittenAndTheNamedSpaceSuffices(int valueBytes)
     {
-        AddLongList("other");
+        Run(Port, string.Join(';', Enumerable.Range(0, 3000).Select(i => $"SET other:{i} {new string('x', valueBytes)}")));
         var file = DeleteShop();
         var disk = Directory.CreateDirectory(_rig.Folder.Sub("disk")).FullName;
         Tmpfs.Mount(disk, "2m");
         try
         {
-            var refusal = Program(ExitCodes.CannotCreate, "restore", file, "--only", "shop:small", "--into", $"127.0.0.1:{Port}", "--data", disk);
-            Assert.Matches(@"needs about 2\.\d+M of scratch space .* --data", refusal);
+            // A confined program does not see this mount.
+            string[] line = ["restore", file, "--only", "shop:small", "--into", $"127.0.0.1:{Port}", "--data", disk];
+            var refusal = Tool.Run(Repository.UnconfinedNodeBinary, line, timeout: RedisServers.Patience);
+            Assert.Equal(ExitCodes.CannotCreate, refusal.ExitCode);
+            Assert.Matches(@"needs about [\d.]+M of scratch space .* --data", refusal.Errors);
             Assert.Empty(Directory.GetFileSystemEntries(disk));
             _client.Expect("KEYS shop:*", "[]");
+
+            // A twentieth of the disk stays free.
+            var mebibytes = double.Parse(refusal.Errors.Split("needs about ")[1].Split('M')[0], CultureInfo.InvariantCulture);
+            Tmpfs.Resize(disk, $"{(int)(mebibytes * 1024 * 1.06)}k");
+            var second = Tool.Run(Repository.UnconfinedNodeBinary, line, timeout: RedisServers.Patience);
+            Assert.True(second.ExitCode == 0, second.Errors);
+            _client.Expect("KEYS shop:*", "['shop:small']");
         }
         finally
         {

@@ -74,7 +74,7 @@ public sealed class ShardPutBackTests : IDisposable
         Assert.Contains($"it leaves out {Carts} writes", warned, StringComparison.Ordinal);
         var output = Run(0, port, warned.Split("use --to-time ")[1].Split('\n')[0]);
         Assert.DoesNotContain("too early", output, StringComparison.Ordinal);
-        Assert.Matches($"WARNING: 3 keys put back, although .*'shop:cart:8'.*\n{Carts} keys were put back, 1 exists", output);
+        Assert.Matches($"only --replace .*'shop:cart:8'.*\n{Carts - 3} keys were put back, 1 exists.* 3 stay deleted", output);
     }
 
     [Fact]

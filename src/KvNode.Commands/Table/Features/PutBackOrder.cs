@@ -39,8 +39,9 @@ internal interface IPastState
 
 /// <summary>The keys that clients have written or deleted after a <see cref="Wipe"/>.</summary>
 /// <param name="Deletion">The wipe, for people.</param>
-/// <param name="Keys">A name has one character for each byte.</param>
-internal sealed record LaterChanges(string Deletion, IReadOnlySet<(int Database, string Key)> Keys);
+/// <param name="Keys">A name has one character for each byte. True: the wipe took the key, and a client has deleted or replaced it since.
+/// So its old value would be gone without the wipe too.</param>
+internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), bool> Keys);
 
 /// <summary>A command that deletes keys without naming them: PDEL, FLUSHDB or FLUSHALL.</summary>
 /// <param name="Pattern">Null: all keys.</param>

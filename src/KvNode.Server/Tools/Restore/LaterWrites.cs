@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Text;
 using KvNode.Archive;
 using KvNode.Archive.Reading;
@@ -8,12 +9,13 @@ using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Engine;
 using KvNode.Server.Hosting;
+using KvNode.Storage;
 
 namespace KvNode.Server.Tools;
 
 /// <summary>Finds what clients have done to the chosen keys after the restored state, up to the end of the archive.</summary>
 /// <remarks>The first PDEL or flush of these keys is probably the one that the operator wants to undo. Writes before it are lost if the chosen time is too early.
-/// Writes after it may have deleted a key on purpose, which would come back. The log holds commands and not their effects,
+/// A write after it may have deleted a key on purpose, which must then stay away. The log holds commands and not their effects,
 /// so a failed write counts too, and a script counts only for the keys that it declares.</remarks>
 internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, TextWriter output)
 {
@@ -27,7 +29,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     private readonly byte[][] _excepted = [.. order.Rules.Except.Select(Encoding.UTF8.GetBytes)];
     private readonly List<ShardLog> _shards = [];
     private readonly Dictionary<int, Wipe> _lastWipes = [];
-    private readonly HashSet<(int Database, string Key)> _changed = [];
+    private readonly Dictionary<(int Database, string Key), bool> _changed = [];
     private long _changedBytes;
 
     /// <summary>Reads one shard's log. The restore does not need these entries, so an entry that cannot be read is only a warning.</summary>
@@ -91,6 +93,26 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         return new LaterChanges(RecentWipes.NameOf(first), _changed);
     }
 
+    /// <summary>The command ends any value that its keys have, whatever that is.</summary>
+    private static bool DropsOldValue(CommandSpec row, CommandArgs args)
+    {
+        if (row.Name != "SET")
+        {
+            return row.Name is "DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET";
+        }
+
+        // A condition might have kept the old value.
+        for (var at = 3; at < args.Count; at++)
+        {
+            if (Encoding.Latin1.GetString(args[at]).ToUpperInvariant() is "NX" or "XX" or ['I', 'F', ..])
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     private void Take(ShardLog shard, int database, CommandSpec row, CommandArgs args, long wallMs)
     {
         if (row.Name is "PDEL" or "FLUSHDB" or "FLUSHALL")
@@ -111,9 +133,11 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             if (isChosen(args[at]))
             {
                 hasChosenKey = true;
-                if (isAfterWipe && _changedBytes <= Limits.LaterKeysBytesMax && _changed.Add((database, Encoding.Latin1.GetString(args[at]))))
+                if (isAfterWipe && _changedBytes <= Limits.LaterKeysBytesMax)
                 {
-                    _changedBytes += KeyOverheadBytes + (sizeof(char) * args[at].Length);
+                    ref var isSuperseded = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
+                    isSuperseded |= DropsOldValue(row, args) && shard.HasWiped(database, args[at]);
+                    _changedBytes += isKnown ? 0 : KeyOverheadBytes + (sizeof(char) * args[at].Length);
                 }
             }
         }
@@ -132,7 +156,11 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         }
 
         var before = shard.Writes.Where(pair => wipe.Database == AllDatabases || wipe.Database == pair.Key).Select(static pair => pair.Value).Aggregate(Writes.None, Writes.Sum);
-        _ = shard.FirstWipes.TryAdd(wipe.Database, (wipe, before));
+        if (shard.FirstWipes.TryAdd(wipe.Database, (wipe, before)))
+        {
+            shard.Wiped.Add((wipe.Database, new KeyMatcher(wipe.Pattern ?? "*"u8)));
+        }
+
         if (!_lastWipes.TryGetValue(wipe.Database, out var last) || last.WallMs < wipe.WallMs)
         {
             _lastWipes[wipe.Database] = wipe;
@@ -153,5 +181,21 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         public Dictionary<int, Writes> Writes { get; } = [];
 
         public Dictionary<int, (Wipe Wipe, Writes Before)> FirstWipes { get; } = [];
+
+        /// <summary>The keys of <see cref="FirstWipes"/>.</summary>
+        public List<(int Database, KeyMatcher Keys)> Wiped { get; } = [];
+
+        public bool HasWiped(int database, ReadOnlySpan<byte> key)
+        {
+            foreach (var (wiped, keys) in Wiped)
+            {
+                if ((wiped == database || wiped == AllDatabases) && keys.Matches(key))
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        }
     }
 }
