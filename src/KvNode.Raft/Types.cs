@@ -86,6 +86,9 @@ public enum ReadLevel
 public readonly record struct ReadBarrier(ProposalOutcome Outcome, ulong AppliedIndex)
 {
     public bool Ok => Outcome.Status == ProposalStatus.Committed;
+
+    /// <summary>Only for statistics: Stopwatch's time from which the barrier has waited for the state machine alone; 0: unknown.</summary>
+    public long CommittedAt { get; init; }
 }
 
 public enum RaftRole

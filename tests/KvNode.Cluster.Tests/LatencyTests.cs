@@ -42,6 +42,31 @@ public sealed partial class LatencyTests
         Expect(cluster, leader, "write", "apply", 100, () => Harness.Cluster.Ask(leader, "EVAL", "for i = 1, 4e7 do end return redis.call('set', 'a', 4)", "0"));
     }
 
+    /// <summary>GET waits for its loop's round, and KEYS for a barrier of its own.</summary>
+    [Fact]
+    public void AReadBehindALongScriptWaitsInTheStageApply()
+    {
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--threads", "2", "--election-timeout", "10000"] });
+        var leader = cluster.WaitForLeader();
+        using var writer = Harness.Cluster.Connect(leader, TimeSpan.FromMinutes(1));
+        using var reader = Harness.Cluster.Connect(cluster.SomeFollower(leader), TimeSpan.FromMinutes(1));
+        Assert.Equal("+OK", writer.Text("CONFIG", "SET", "latency-monitor-threshold", "100"));
+
+        cluster.WaitUntil(() => ReportAfter("GET", "SLOWLOG", "GET", "-1").Contains("(slow read, cause apply: ", StringComparison.Ordinal), "GET has another cause");
+        cluster.WaitUntil(() => ReportAfter("KEYS", "LATENCY", "LATEST").Contains("read-apply", StringComparison.Ordinal), "KEYS has another cause");
+
+        string ReportAfter(string read, params RespArgument[] report)
+        {
+            _ = reader.Call("LATENCY", "RESET");
+            var mark = Guid.NewGuid().ToString();
+            writer.Send("EVAL", "for i = 1, 4e7 do end return redis.call('set', ARGV[1], ARGV[1])", "0", mark);
+            writer.Flush();
+            cluster.WaitUntil(() => reader.Text(read, mark).Contains(mark, StringComparison.Ordinal), "the script does not end");
+            Assert.Equal("+OK", writer.Read().ToString());
+            return reader.Text(report);
+        }
+    }
+
     [Fact]
     public void EachNodeKnowsTheRoundTripsAndDisksOfTheOthersAndWhoDoesNotAnswer()
     {

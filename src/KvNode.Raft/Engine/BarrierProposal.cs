@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace KvNode.Raft.Engine;
 
 /// <summary>A read of nothing: its place among the reads is all that is wanted. A follower that is about to serve a GET from its own state
@@ -6,6 +8,7 @@ namespace KvNode.Raft.Engine;
 internal sealed class BarrierProposal : Proposal
 {
     private readonly TaskCompletionSource<ProposalOutcome> _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long _lastStepAt;
 
     /// <summary>Its caller answers without it too, and sends no client to the leader.</summary>
     public bool IsOptional { get; init; }
@@ -20,6 +23,8 @@ internal sealed class BarrierProposal : Proposal
 
     public override ReadOnlyMemory<byte> Seal() => default;
 
+    public override void OnStep(ProposalStep reached) => _lastStepAt = Stopwatch.GetTimestamp();
+
     public override void Complete(ProposalOutcome outcome)
     {
         _done.SetResult(outcome);
@@ -30,6 +35,6 @@ internal sealed class BarrierProposal : Proposal
     {
         engine.Propose(this);
         var outcome = await _done.Task;
-        return new ReadBarrier(outcome, engine.AppliedIndex);
+        return new ReadBarrier(outcome, engine.AppliedIndex) { CommittedAt = outcome.Status == ProposalStatus.Committed ? _lastStepAt : 0 };
     }
 }

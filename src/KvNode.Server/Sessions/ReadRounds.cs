@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Raft;
 using KvNode.Sockets;
 
@@ -31,6 +32,9 @@ internal sealed class ReadRounds(IConsensusEngine engine, SocketLoop loop)
     {
         private ProposalOutcome _outcome;
 
+        // Stopwatch's time of the last step. From then on, the round has waited only for this node's state machine.
+        private long _committedAt;
+
         public List<Reader> Readers { get; } = [];
 
         public override bool IsIndependent => true;
@@ -44,6 +48,8 @@ internal sealed class ReadRounds(IConsensusEngine engine, SocketLoop loop)
             }
         }
 
+        public override void OnStep(ProposalStep reached) => _committedAt = Stopwatch.GetTimestamp();
+
         public override void Complete(ProposalOutcome outcome)
         {
             _outcome = outcome;
@@ -55,10 +61,11 @@ internal sealed class ReadRounds(IConsensusEngine engine, SocketLoop loop)
             foreach (var reader in Readers)
             {
                 SocketLoop.SendIfLate();
-                reader.EndRound(_outcome);
+                reader.EndRound(_outcome, _committedAt);
             }
 
             Readers.Clear();
+            _committedAt = 0;
             lock (owner._lock)
             {
                 owner._pool.Push(this);

@@ -97,12 +97,13 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     }
 
     /// <summary>For <see cref="ReadRounds"/>.</summary>
-    public void EndRound(ProposalOutcome outcome)
+    public void EndRound(ProposalOutcome outcome, long committedAt)
     {
         Round = outcome;
         if (outcome.Status == ProposalStatus.Committed)
         {
             Shared.NotePassed(Shared.Epoch);
+            connection.Timer.NoteRoundCommitted(committedAt);
         }
 
         _roundEnded!.Set();
@@ -116,7 +117,7 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
         var barrier = HasPassed(level)
             ? new ReadBarrier(new ProposalOutcome(ProposalStatus.Committed), services.Store.AppliedIndex)
             : await services.Engine.ReadBarrierAsync(level);
-        connection.Timer.EndBarrier(began);
+        connection.Timer.EndBarrier(began, barrier.CommittedAt);
         if (barrier.Ok && level != ReadLevel.Local)
         {
             Shared.NotePassed(epoch, level);

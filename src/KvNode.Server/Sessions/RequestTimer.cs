@@ -12,6 +12,10 @@ internal sealed class RequestTimer(ServerStats stats)
     private TimeSpan _barrier;
     private bool _isInRound;
 
+    // From then on the round has waited only for earlier entries to be applied; 0: unknown.
+    private long _roundCommittedAt;
+    private TimeSpan _applyWait;
+
     /// <summary>Of the commands that the session has received and not dealt with. 0: none have come.</summary>
     public long ArrivedAt { get; private set; }
 
@@ -31,22 +35,29 @@ internal sealed class RequestTimer(ServerStats stats)
         if (_isInRound)
         {
             _isInRound = false;
-            _barrier = Stopwatch.GetElapsedTime(_beganAt, now);
+            _barrier = BarrierTime(_beganAt, _roundCommittedAt, now);
+            _applyWait = Stopwatch.GetElapsedTime(_beganAt, now) - _barrier;
+            _roundCommittedAt = 0;
         }
         else
         {
             _beganAt = now;
             _barrier = TimeSpan.Zero;
+            _applyWait = TimeSpan.Zero;
         }
     }
 
     /// <summary>The pass waits for a read barrier. The next one goes on with its commands, and counts the time since this one began as that of the barrier.</summary>
     public void NoteRound() => _isInRound = true;
 
-    /// <summary>The stages of the present commands until they began to run.</summary>
-    public RequestSplit Waits => new(Stopwatch.GetElapsedTime(ArrivedAt, _beganAt), TimeSpan.Zero, _barrier, TimeSpan.Zero);
+    /// <summary>The rest of the round counts for the stage <c>apply</c>, because no other member has caused it.</summary>
+    public void NoteRoundCommitted(long at) => _roundCommittedAt = at;
 
-    public void EndBarrier(long beganAt) => _barrier += Stopwatch.GetElapsedTime(beganAt);
+    /// <summary>The stages of the present commands until they began to run.</summary>
+    public RequestSplit Waits => new(Stopwatch.GetElapsedTime(ArrivedAt, _beganAt), TimeSpan.Zero, _barrier, _applyWait);
+
+    /// <param name="committedAt">From then on the barrier has waited only for earlier entries to be applied; 0: unknown.</param>
+    public void EndBarrier(long beganAt, long committedAt = 0) => _barrier += BarrierTime(beganAt, committedAt, Stopwatch.GetTimestamp());
 
     /// <summary>So many reads have got their replies since <see cref="Begin"/>.</summary>
     public void EndReads(int count)
@@ -60,4 +71,7 @@ internal sealed class RequestTimer(ServerStats stats)
         stats.Reads.Add(split, count);
         stats.Reads.Offer(split);
     }
+
+    private static TimeSpan BarrierTime(long beganAt, long committedAt, long now) =>
+        Stopwatch.GetElapsedTime(beganAt, committedAt == 0 ? now : Math.Min(Math.Max(beganAt, committedAt), now));
 }
