@@ -29,6 +29,9 @@ internal static class PrefixCommands
         Routing = new() { Crossing = Crossing.Prefixes },
     };
 
+    /// <summary>The error in the place of an empty list, if the prefix looks like a pattern.</summary>
+    public static ReadOnlySpan<byte> StarError => "ERR no key begins with this prefix. A prefix is plain text and no pattern, so leave out the '*' at its end"u8;
+
     /// <summary>A prefix may be the word COUNT, so the number of the arguments tells whether there is one.</summary>
     /// <returns>False after the error has been written.</returns>
     public static bool TryRead(CommandArgs args, RespWriter reply, out byte[] prefix, out long count)
@@ -53,6 +56,18 @@ internal static class PrefixCommands
         return count > 0 || reply.Refuse("ERR COUNT must be greater than 0"u8);
     }
 
+    /// <summary>Keys may contain a star, so it counts as a mistake only if no key has it.</summary>
+    public static void Write(RespWriter reply, byte[] prefix, PrefixSize[] rows, long count)
+    {
+        if (rows.Length == 0 && prefix is [.., (byte)'*'])
+        {
+            reply.Error(StarError);
+            return;
+        }
+
+        PrefixSize.Write(reply, rows, count);
+    }
+
     private static async ValueTask AnswerAsync(ChunkedContext cx)
     {
         // The gate has refused that already. But an entry of the log must end no node, whatever it holds.
@@ -68,6 +83,6 @@ internal static class PrefixCommands
         }
 
         var rows = prefix.Length > StoreLimits.KeyBytesMax ? [] : await new PrefixSurvey((StoreReadView)cx.Db, prefix, cx.PauseAsync).RunAsync();
-        PrefixSize.Write(cx.Reply, rows, count);
+        Write(cx.Reply, prefix, rows, count);
     }
 }

@@ -26,6 +26,15 @@ public sealed class MemoryPrefixesTests : IDisposable
     [InlineData("MEMORY PREFIXES a COUNT 0", "-ERR COUNT must be greater than 0\r\n")]
     public void ArgumentsAreChecked(string line, string reply) => Assert.Equal(reply, _runner.Run(line));
 
+    [Fact]
+    public void AStarAtTheEndIsAnErrorUnlessKeysHaveIt()
+    {
+        Put(3, static i => $"reports:{i}");
+        Assert.All((string[])["reports:*", "*", "reports:* COUNT 1"], rest => Assert.Matches("^-ERR .*leave out the '\\*'", _runner.Run($"MEMORY PREFIXES {rest}")));
+        Put(2, static i => $"reports:*:{i}");
+        Assert.Equal([("reports:*:", 2)], Ask("reports:*").Select(static row => (row.Prefix, row.Keys)));
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

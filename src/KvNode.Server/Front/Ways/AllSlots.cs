@@ -22,8 +22,9 @@ internal sealed class AllSlots(FrontParts front)
     /// <summary>Sends the same reads to the owners of the slots, until one attempt has covered each slot once.</summary>
     /// <param name="slotsBy">Names the slots. It is asked for each attempt, because the rule may gain a prefix.</param>
     /// <param name="read">Reads one shard's replies, none of which is an error. By null it asks for another attempt.</param>
+    /// <param name="isResult">True for an error that is a shard's result, and does not end the command.</param>
     /// <returns>One result for each shard. Null after the client has got an error.</returns>
-    public async ValueTask<T[]?> ReadAsync<T>(Func<SpreadRule, SlotSet> slotsBy, byte[][] commands, Func<ShardPart, T?> read)
+    public async ValueTask<T[]?> ReadAsync<T>(Func<SpreadRule, SlotSet> slotsBy, byte[][] commands, Func<ShardPart, T?> read, Predicate<byte[]>? isResult = null)
         where T : class
     {
         var patience = front.NewPatience();
@@ -38,7 +39,7 @@ internal sealed class AllSlots(FrontParts front)
                 return null;
             }
 
-            attempt = await SendAsync(needed, rule, commands, isWrite: false);
+            attempt = await SendAsync(needed, rule, commands, isWrite: false, isResult);
             if (attempt.Error is { } error)
             {
                 front.Output.Reply(error);
@@ -59,8 +60,8 @@ internal sealed class AllSlots(FrontParts front)
     }
 
     /// <summary>The same for the slots in which a command finds keys.</summary>
-    public ValueTask<T[]?> ReadAsync<T>(PendingCommand command, byte[][] commands, Func<ShardPart, T?> read)
-        where T : class => ReadAsync(rule => rule.SlotsOf(command.Spec, command.Args, front.Session.Info.Database), commands, read);
+    public ValueTask<T[]?> ReadAsync<T>(PendingCommand command, byte[][] commands, Func<ShardPart, T?> read, Predicate<byte[]>? isResult = null)
+        where T : class => ReadAsync(rule => rule.SlotsOf(command.Spec, command.Args, front.Session.Info.Database), commands, read, isResult);
 
     public async ValueTask CountAsync(PendingCommand command)
     {
@@ -81,12 +82,15 @@ internal sealed class AllSlots(FrontParts front)
         }
 
         var forAll = ChannelWords.Encode("MEMORY", ChannelWords.Of("PREFIXES"), prefix, ChannelWords.Of("COUNT"), ChannelWords.Of(int.MaxValue));
-        if (await ReadAsync(command, [forAll], static part => PrefixSize.Parse(ServerReply.Parse(part.Reply))) is { } lists)
+        if (await ReadAsync(command, [forAll], static part => HasNoKeys(part.Reply) ? [] : PrefixSize.Parse(ServerReply.Parse(part.Reply)), HasNoKeys) is { } lists)
         {
             var reply = front.Output.BeginOwn();
-            PrefixSize.Write(reply, PrefixSize.Merge(lists, Encoding.Latin1.GetString(prefix)), count);
+            PrefixCommands.Write(reply, prefix, PrefixSize.Merge(lists, Encoding.Latin1.GetString(prefix)), count);
             front.Output.Reply(reply.Written);
         }
+
+        // Another shard may have keys with the star.
+        static bool HasNoKeys(byte[] reply) => reply is [(byte)'-', ..] && reply.AsSpan(1).StartsWith(PrefixCommands.StarError);
     }
 
     /// <summary>Each shard draws a key, and the front one of these. The keys are spread evenly over the slots, so a shard counts by its slots.
@@ -157,7 +161,7 @@ internal sealed class AllSlots(FrontParts front)
         return refusal is not null;
     }
 
-    private async ValueTask<Attempt> SendAsync(SlotSet needed, SpreadRule rule, byte[][] commands, bool isWrite)
+    private async ValueTask<Attempt> SendAsync(SlotSet needed, SpreadRule rule, byte[][] commands, bool isWrite, Predicate<byte[]>? isResult = null)
     {
         byte[][] probed = [ChannelWords.WatchSlotsCommand, .. commands, ChannelWords.CheckCommand];
         using var pipeline = new Pipeline();
@@ -173,7 +177,7 @@ internal sealed class AllSlots(FrontParts front)
         return new Attempt(
             parts,
             IsComplete: areAnswered && SnapshotRules.CoverOnce(needed, parts.Select(static part => part.Served!)),
-            Error: Array.Find(replies, static reply => reply is [(byte)'-', ..]),
+            Error: Array.Find(replies, reply => reply is [(byte)'-', ..] && isResult?.Invoke(reply) != true),
             SetupError: pipeline.FindSetupError(0, pipeline.Count));
     }
 
