@@ -27,6 +27,9 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>It came to <c>--balancer-addr</c>, where all members pass for one master. Its <see cref="Id"/> is its <see cref="IdInCluster"/>.</summary>
     public bool IsAtBalancerPort { get; init; }
 
+    /// <summary>Its commands come from a front at another shard. This node knows the client's address, but not its name.</summary>
+    public bool HasFarFront { get; init; }
+
     /// <summary>Its commands come from a front at another shard, which runs release 1.5.0.</summary>
     public bool HasEarlierFront { get; init; }
 

@@ -2,6 +2,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Level1;
 using KvNode.Commands.Types.Strings;
@@ -99,7 +100,8 @@ internal static class ObjectCommands
         }
 
         // A script's commands have no client.
-        var stats = ClientInfo.Behind(cx.Reply)?.Stats;
+        var client = ClientInfo.Behind(cx.Reply);
+        var stats = client?.Stats;
         if (stats?.KeyUses is { CountsFrequency: true } uses)
         {
             var count = uses.WorthOf(cx.Db, cx.Db.Database, cx.Args[2]).Major;
@@ -114,7 +116,9 @@ internal static class ObjectCommands
         {
             // redis-cli --hotkeys prints this error. A script gets Redis's words alone, because it could store them.
             var advice = stats is null ? ""u8 : " To find hot keys under any policy, send HOTKEYS START METRICS 2 CPU NET DURATION 10, and then HOTKEYS GET."u8;
-            cx.Reply.Error([.. NoLfuPolicy, .. advice]);
+            var isOfOneShard = stats is not null && SlotTable.HidesOtherShards(SlotTable.In(cx.Db), client!);
+            var scope = isOfOneShard ? " Send them to a balancer port (--balancer-addr) to cover all shards."u8 : ""u8;
+            cx.Reply.Error([.. NoLfuPolicy, .. advice, .. scope]);
         }
     }
 

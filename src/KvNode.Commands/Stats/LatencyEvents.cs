@@ -16,14 +16,17 @@ internal sealed class LatencyEvents
     /// <summary>A batch of SLOWLOG, whatever <see cref="MillisecondsMin"/> is. A slower one replaces it, and after ten minutes any.</summary>
     public SlowBatch? SlowestBatch { get; private set; }
 
-    /// <summary>The same for the writes of clients, at any member. It outlasts its entry in SLOWLOG, which the commands that have waited may push out.</summary>
-    public CommandLog.Entry? SlowestWrite { get; private set; }
+    /// <summary>The same for the writes of clients, at any member, and then the latest slow write if that is another one. They outlast their
+    /// entries in SLOWLOG, which the commands that have waited may push out.</summary>
+    public CommandLog.Entry[] NotableWrites { get; private set; } = [];
 
     public void OfferWrite(CommandLog.Entry write)
     {
-        if (SlowestWrite is not { } known || write.Amount > known.Amount || write.TimeMs - known.TimeMs > 1000L * CommandLimits.TimelineSeconds)
+        lock (_lock)
         {
-            SlowestWrite = write;
+            var slowest = NotableWrites.FirstOrDefault();
+            var isNewSlowest = slowest is null || write.Amount > slowest.Amount || write.TimeMs - slowest.TimeMs > 1000L * CommandLimits.TimelineSeconds;
+            NotableWrites = isNewSlowest ? [write] : [slowest!, write];
         }
     }
 
@@ -83,7 +86,7 @@ internal sealed class LatencyEvents
             {
                 _events.Clear();
                 SlowestBatch = null;
-                SlowestWrite = null;
+                NotableWrites = [];
             }
 
             foreach (var name in names)

@@ -17,8 +17,8 @@ internal static class ShardReports
     /// <summary>With a count. Each string is an entry, as <see cref="CommandLog.Entry.Encode"/> has it.</summary>
     public const string SlowCommands = "slow";
 
-    /// <summary>The same for the <see cref="LatencyEvents.SlowestWrite"/>, if there is one.</summary>
-    public const string SlowestWrite = "slowest-write";
+    /// <summary>The same for the <see cref="LatencyEvents.NotableWrites"/>.</summary>
+    public const string NotableWrites = "notable-writes";
 
     /// <summary>One number.</summary>
     public const string SlowLogLength = "slow-length";
@@ -42,8 +42,8 @@ internal static class ShardReports
             case SlowCommands:
                 WriteEntries(cx, stats.SlowLog.Newest(count));
                 break;
-            case SlowestWrite:
-                WriteEntries(cx, stats.Latency.SlowestWrite is { } write ? [write] : []);
+            case NotableWrites:
+                WriteEntries(cx, stats.Latency.NotableWrites);
                 break;
             case SlowLogLength:
                 cx.Reply.Bulks([BitConverter.GetBytes(stats.SlowLog.Length)]);

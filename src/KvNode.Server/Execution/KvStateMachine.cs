@@ -264,8 +264,11 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
             var messages = executor.Channels.Mark();
             var payload = batch is null ? AsApplied(entry.Id, entry.Part, entry.Payload) : entry.Payload;
             WatchReserve(payload.Span);
+
+            // The start sets LastBeforeStart and then FindAddress, maybe while this entry runs. So they are read in the opposite order.
+            var hasStarted = executor.SlowWrites.FindAddress is not null;
             var isBeforeStart = entry.Id.Index <= LastBeforeStart.Index && entry.Id.Term <= LastBeforeStart.Term;
-            executor.SlowWrites.Origin = isBeforeStart ? 0 : entry.Origin;
+            executor.SlowWrites.Origin = hasStarted && !isBeforeStart ? entry.Origin : 0;
             executor.Apply(payload.Span, batch, view, _discard, entry.Stamp);
             if (isBeforeStart)
             {

@@ -109,7 +109,7 @@ internal sealed class SlowWrites(CommandTable table, ServerStats stats, ClusterS
     /// <summary>False for a replayed write, and for the nodes' own work, such as evictions. That has no user, and its arguments may hold any secret.</summary>
     private bool IsOfClient(CommandSpec sent, in Replies replies)
     {
-        if (replies.Batch is null && (FindAddress is null || Origin == 0))
+        if (replies.Batch is null && Origin == 0)
         {
             return false;
         }
@@ -147,8 +147,11 @@ internal sealed class SlowWrites(CommandTable table, ServerStats stats, ClusterS
 
         // The plain reply has no place for the user and the node. But a quick write of this node's client keeps its arguments, as in Redis.
         var isOrdinary = transaction is null && !state.HasRolledBack;
-        var needsNote = client is null || !isOrdinary || (user != User.DefaultName && time.TotalMilliseconds >= Limits.SlowBatchMillisecondsMin);
-        var note = $"({transaction ?? "write"} of user {user} at node {source.Node}{(state.HasRolledBack ? ", rolled back" : "")})";
+        var isForwarded = client is { HasFarFront: true };
+        var isLong = time.TotalMilliseconds >= Limits.SlowBatchMillisecondsMin;
+        var needsNote = client is null || !isOrdinary || (isLong && (user != User.DefaultName || isForwarded));
+        var way = isForwarded ? ", through another shard's balancer port" : "";
+        var note = $"({transaction ?? "write"} of user {user} at node {source.Node}{way}{(state.HasRolledBack ? ", rolled back" : "")})";
         var noted = needsNote ? entry.With(Encoding.Latin1.GetBytes(note)) : entry;
         stats.SlowLog.Add(noted);
 

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -112,6 +113,33 @@ public sealed class DiagnosticsTests
         Assert.Equal("-ERR No samples available for event 'nope'\r\n", runner.Run("LATENCY GRAPH nope"));
         Assert.Equal(":0\r\n", runner.Run("LATENCY RESET nope"));
         Assert.Equal(":1\r\n", runner.Run("LATENCY RESET"));
+    }
+
+    [Fact]
+    public void TheDoctorShowsTheLatestSlowWriteBesideTheSlowest()
+    {
+        using var runner = new CommandRunner();
+        Offer("shop", milliseconds: 709, minutesAgo: 8);
+        Assert.Equal(["shop 709"], Writes());
+        Offer("web", milliseconds: 300, minutesAgo: 7);
+        Offer("reports", milliseconds: 100, minutesAgo: 3);
+        Assert.Equal(["shop 709", "reports 100"], Writes());
+        Offer("batch", milliseconds: 800, minutesAgo: 2);
+        Assert.Equal(["batch 800"], Writes());
+        Assert.DoesNotContain("shard", runner.Run("LATENCY DOCTOR"), StringComparison.Ordinal);
+        _ = runner.Run("LATENCY RESET");
+        Assert.Empty(Writes());
+        Offer("shop", milliseconds: 709, minutesAgo: 180);
+        Assert.Contains("Z (3 h ago), a write", runner.Run("LATENCY DOCTOR"), StringComparison.Ordinal);
+
+        void Offer(string user, int milliseconds, int minutesAgo) => runner.Node.Stats.Latency.OfferWrite(new CommandLog.Entry(
+            Id: 0, DateTimeOffset.UtcNow.AddMinutes(-minutesAgo).ToUnixTimeMilliseconds(), 1000 * milliseconds, [Wire.Bytes("EVAL")], new CommandSource("a:1", "", user, "n:1")));
+
+        string[] Writes() =>
+        [
+            .. Regex.Matches(runner.Run("LATENCY DOCTOR"), @"\(\d+ min ago\), a write of user .(?<user>\w+). at node n:1 ran for (?<ms>\d+) ms", default, TimeSpan.FromMinutes(1))
+                .Select(static line => $"{line.Groups["user"]} {line.Groups["ms"]}"),
+        ];
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
+using KvNode.Commands.Clients;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Shards;
@@ -95,6 +96,9 @@ internal sealed class SlotTable
     /// <summary>The table that this node has applied last. Any thread.</summary>
     /// <inheritdoc cref="In"/>
     public static SlotTable? Of(Store store) => Of(store.Pinned);
+
+    /// <summary>There are other shards, which the reports for this client leave out.</summary>
+    public static bool HidesOtherShards(SlotTable? table, ClientInfo client) => table is { ServesAll: false } && !client.IsAtBalancerPort;
 
     /// <summary>The cluster is no shard any more, and serves all slots.</summary>
     public static void Remove(WriteView view) => view.RemovePinned();

@@ -5,6 +5,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;
@@ -17,6 +18,8 @@ internal static class LatencyCommands
     private const string Disabled =
         "This node notes no events. `CONFIG SET latency-monitor-threshold <milliseconds>` lets it note those that take at least so long.\n";
 
+    private const string OfOneShard = "This report covers only this node's shard. At a balancer port (--balancer-addr) it covers all shards.\n";
+
     private static readonly string[] ReportTips = ["nondeterministic_output", "request_policy:all_nodes", "response_policy:special"];
 
     public static CommandSpec[] Table { get; } =
@@ -26,9 +29,9 @@ internal static class LatencyCommands
             Since = "2.8.13",
             Subcommands =
             [
-                Report("DOCTOR", 2, "", "Explains in words which events took long, and names the slowest recent write and its user.",
-                    static (ref cx) => Explain(cx.Control, shards: [], cx.Reply),
-                    static async cx => Explain(cx.Control, await ShardReports.AskAsync(cx.Node, ShardReports.SlowestWrite), cx.Reply)),
+                Report("DOCTOR", 2, "", "Explains in words which events took long, and names the slowest and the latest slow write with their users.",
+                    static (ref cx) => Explain(cx.Control, cx.Client.Info, shards: [], cx.Reply),
+                    static async cx => Explain(cx.Control, cx.Client, await ShardReports.AskAsync(cx.Node, ShardReports.NotableWrites), cx.Reply)),
                 Report("GRAPH", 3, "event", "Draws the newest samples of an event.", Draw),
                 new LocalCommand("LATENCY|HISTOGRAM", -2, Anytime, "server", "Returns for each command how many calls took how long.", Histogram)
                 {
@@ -105,8 +108,8 @@ internal static class LatencyCommands
         cx.Reply.Integer(cx.Node.Stats.Latency.Clear(names));
     }
 
-    /// <param name="shards">The slowest writes of the other shards.</param>
-    private static void Explain(INodeControl node, ShardReport[] shards, RespWriter reply)
+    /// <param name="shards">The notable writes of the other shards.</param>
+    private static void Explain(INodeControl node, ClientInfo client, ShardReport[] shards, RespWriter reply)
     {
         var stats = node.Stats;
         var latency = stats.Latency;
@@ -123,22 +126,27 @@ internal static class LatencyCommands
         _ = text.Append(text.Length > 0 ? "" : latency.MillisecondsMin == 0 ? Disabled : "No event took long.\n");
         if (latency.SlowestBatch is { } slow)
         {
-            _ = text.Append(CultureInfo.InvariantCulture, $"At {slow.Time:u}, {slow.Split.Total.TotalMilliseconds:F0} ms: {slow.Split.Describe(slow.IsWrite)}.\n")
+            _ = text.Append(CultureInfo.InvariantCulture, $"At {DescribeTime(slow.Time)}, {slow.Split.Total.TotalMilliseconds:F0} ms: {slow.Split.Describe(slow.IsWrite)}.\n")
                 .Append(AdviceFor(slow.Split.Cause));
         }
 
-        reply.VerbatimText(Encoding.UTF8.GetBytes(DescribeSlowestWrites(node, shards) + text));
+        if (SlotTable.HidesOtherShards(SlotTable.Of(node.Store), client))
+        {
+            _ = text.Append(OfOneShard);
+        }
+
+        reply.VerbatimText(Encoding.UTF8.GetBytes(DescribeWrites(node, shards) + text));
     }
 
     /// <summary>A slow write is a cause, and most other findings are its effects. So it comes first.</summary>
-    private static string DescribeSlowestWrites(INodeControl node, ShardReport[] shards)
+    private static string DescribeWrites(INodeControl node, ShardReport[] shards)
     {
-        var own = CommandLogCommands.WithNodes(node, node.Stats.Latency.SlowestWrite is { } slowest ? [slowest] : []);
+        var own = CommandLogCommands.WithNodes(node, node.Stats.Latency.NotableWrites);
         var writes = own.Concat(shards.SelectMany(static shard => shard.Words ?? []).Select(CommandLog.Entry.Decode));
         var text = new StringBuilder();
         foreach (var write in writes.OrderByDescending(static write => write.Amount))
         {
-            _ = text.Append(CultureInfo.InvariantCulture, $"At {DateTimeOffset.FromUnixTimeMilliseconds(write.TimeMs):u}, ")
+            _ = text.Append(CultureInfo.InvariantCulture, $"At {DescribeTime(DateTimeOffset.FromUnixTimeMilliseconds(write.TimeMs))}, ")
                 .Append(CultureInfo.InvariantCulture, $"a write of user {Quote(Encoding.Latin1.GetBytes(write.Source.User))} at node {write.Source.Node} ")
                 .Append(CultureInfo.InvariantCulture, $"ran for {write.Amount / 1000} ms: {string.Join(' ', write.Words.Select(Quote))}\n");
         }
@@ -154,6 +162,20 @@ internal static class LatencyCommands
         }
 
         return text.ToString();
+    }
+
+    /// <summary>The age tells a stall that is over from one that goes on.</summary>
+    private static string DescribeTime(DateTimeOffset time)
+    {
+        // The clock of another shard may be ahead.
+        var seconds = Math.Max(0, (long)(DateTimeOffset.UtcNow - time).TotalSeconds);
+        var (count, unit) = seconds switch
+        {
+            < 120 => (seconds, "s"),
+            < 7200 => (seconds / 60, "min"),
+            _ => (seconds / 3600, "h"),
+        };
+        return string.Create(CultureInfo.InvariantCulture, $"{time:u} ({count} {unit} ago)");
     }
 
     private static string Quote(byte[] word)

@@ -26,7 +26,8 @@ internal static class MemoryCommands
                     Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
                 },
                 Report("STATS", "Returns names and figures of the node's memory.", Statistics),
-                CommandHelp.Row("MEMORY", "server", "4.0.0"),
+                CommandHelp.Row("MEMORY", "server", "4.0.0",
+                    shardNote: "This port covers only its own shard. At a balancer port (--balancer-addr), PREFIXES covers all shards."),
             ],
         },
     ];

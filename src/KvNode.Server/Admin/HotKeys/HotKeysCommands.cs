@@ -36,7 +36,8 @@ internal static class HotKeysCommands
                     Tips = ["nondeterministic_output", Special, "response_policy:special"],
                 },
                 Row("RESET", 2, "Forgets the result of a recording that has ended.", ResetAsync),
-                CommandHelp.Row("HOTKEYS", "server", "8.6.1", ClusterLevel.Seventh),
+                CommandHelp.Row("HOTKEYS", "server", "8.6.1", ClusterLevel.Seventh,
+                    shardNote: "This port covers only its own shard. At a balancer port (--balancer-addr), a recording covers all shards."),
             ],
         },
     ];

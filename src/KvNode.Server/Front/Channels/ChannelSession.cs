@@ -44,6 +44,7 @@ internal sealed class ChannelSession : IChannelUser
             FileDescriptor = -1,
             ConnectedAtMs = now,
             IsAtBalancerPort = true,
+            HasFarFront = link is not null,
             HasEarlierFront = link is { CallerLevel: < ClusterLevel.Seventh },
             HasFront = true,
             LastActiveMs = now,

@@ -64,7 +64,7 @@ function showFacts(info, members) {
 // The node may add a last word, which tells the cause of a slow commit, or who has sent a write.
 function slowCommand(words, showsSender = true) {
     const [, what, cause] = /^\((slow \w+), cause ([\w-]+): .*\)$/.exec(words.at(-1)) ?? [];
-    const [, write, sender, outcome] = /^\((write|transaction.*?)( of user .* at node \S+?)(, rolled back)?\)$/.exec(words.at(-1)) ?? [];
+    const [, write, sender, outcome] = /^\((write|transaction.*?)( of user .* at node \S+?)(, (?:through|rolled back).*)?\)$/.exec(words.at(-1)) ?? [];
     const text = shorten((cause || write ? words.slice(0, -1) : words).join(" "));
     if (cause) {
         return [text, make("div", `${what}: ${cause}`, { className: `soft note key ${cause}`, title: words.at(-1) })];
