@@ -66,6 +66,19 @@ async function users(page, open) {
   batch.disconnect();
 }
 
+// A node times few of the fast commands, so the counters are made up here.
+async function smallLoads(page) {
+  const cellsOf = (now, before) => page.evaluate(
+    (loads) => [...userRow(...loads, 4).cells].slice(2, 4).map((cell) => cell.textContent.replaceAll('\u00a0', ' ')),
+    [now, before].map(([commands, usec]) => ({ name: 'web', connections: '1', commands, usec, bytes_in: '0', bytes_out: '0', refused: '0' })));
+  assert.deepEqual(await cellsOf(['160', '580'], ['32', '580']), ['32/s160 in all', 'no sample580 µs in all']);
+  assert.deepEqual(await cellsOf(['1', '0'], ['0', '0']), ['< 1/s1 in all', 'no sampleno sample yet']);
+  assert.deepEqual(await cellsOf(['32', '580'], ['32', '580']), ['0/s32 in all', '0 µs/s580 µs in all']);
+
+  const note = "(write of user web at node a:1, through another shard's balancer port)";
+  assert.equal(await page.evaluate((last) => slowCommand(['EVAL', last], false)[1].textContent, note), "write, through another shard's balancer port");
+}
+
 async function hotKeys(page) {
   // The application sends all the time, so its commands are in the recording however late that begins.
   let isSending = true;
@@ -110,7 +123,7 @@ async function rights(_, open) {
 withBrowser(async (open) => {
   const page = await open();
   await openView(page, 'usage');
-  for (const part of [namespaces, prefixes, users, hotKeys, rights]) {
+  for (const part of [namespaces, prefixes, users, smallLoads, hotKeys, rights]) {
     await part(page, open);
     assert.equal(await page.locator('i').count(), 0, `markup after ${part.name}`);
   }

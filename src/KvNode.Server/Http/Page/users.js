@@ -40,11 +40,24 @@ function scopeOfUsers({ uncounted_nodes: uncounted }) {
     return make("p", ["These are the clients of this node, since its start.", ...others], { className: "soft" });
 }
 
-function userRow(user, earlier, seconds) {
+function rateText(rate, format) {
+    if (rate > 0 && rate < 1) {
+        return `<\u00a0${format(1)}/s`;
+    }
+
     // A counter falls when a node restarts, or after CONFIG RESETSTAT.
+    return rate >= 0 ? `${format(Math.round(rate))}/s` : "–";
+}
+
+function userRow(user, earlier, seconds) {
+    const increase = name => user[name] - earlier?.[name];
+
+    // A node times only one fast command in 64, so a few commands may add no time.
     function figure(name, format) {
-        const rate = (user[name] - earlier?.[name]) / seconds;
-        return cell([make("div", rate >= 0 ? `${format(Math.round(rate))}/s` : "–"), make("div", soft(`${format(user[name])} in all`))], "number");
+        const isSampled = name === "usec";
+        const rate = isSampled && increase(name) === 0 && increase("commands") > 0 ? "no sample" : rateText(increase(name) / seconds, format);
+        const total = isSampled && Number(user[name]) === 0 && user.commands > 0 ? "no sample yet" : `${format(user[name])} in all`;
+        return cell([make("div", rate), make("div", soft(total))], "number");
     }
 
     return make("tr", [
