@@ -81,6 +81,12 @@ internal sealed class RaftDriver
         _expiry = new ProposalExpiry(options, _core, _cluster, _time, pending, _persist, Commits, Lag, _reads, _applier);
         _steps = new ProposalSteps(pending, parts.Start);
         Configure();
+
+        // A member's start completes before its first turn, and the host then reads the end of the log.
+        if (!IsAlone)
+        {
+            PublishView();
+        }
     }
 
     /// <summary>The state that other threads may read.</summary>
