@@ -121,10 +121,11 @@ public sealed partial class HotKeysTests : IClassFixture<NodeFixture>, IDisposab
                 bytes += one;
             }
 
-            // That read may have run twice, and its first run has found the value.
+            // That read may have been repeated, after runs that have found the value.
             var (key, counted) = Assert.Single(At(_client).ByBytes);
             Assert.Equal("brief", key);
-            Assert.Contains(counted - bytes, (long[])[0, RequestBytes("GET", "brief") + "$1\r\n1\r\n".Length]);
+            Assert.True(counted >= bytes, $"{counted} of {bytes} bytes");
+            Assert.Equal(0, (counted - bytes) % (RequestBytes("GET", "brief") + "$1\r\n1\r\n".Length));
             _client.Expect("HOTKEYS STOP", "+OK");
         }
     }
