@@ -89,7 +89,8 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         Dictionary<(int Database, string Key), bool> atTarget = [];
         foreach (var (source, isSuperseded) in changed)
         {
-            var target = (_rules.Databases.GetValueOrDefault(source.Database, source.Database), Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key))));
+            var name = Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key)));
+            var target = (_rules.Databases.GetValueOrDefault(source.Database, source.Database), name);
             atTarget[target] = isSuperseded && target == source;
         }
 
