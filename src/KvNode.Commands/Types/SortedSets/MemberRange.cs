@@ -221,7 +221,7 @@ internal ref struct MemberRange
     /// <summary>The number of members in a range of names. In a large set with one score the ranks of the bounds tell it.</summary>
     public readonly long CountNames(in SortedSetValue set)
     {
-        if (IsEmpty || set.Count <= CountedMax || !HasOneScore(set, out var score))
+        if (IsEmpty || (set.Count <= CountedMax && !set.Order.SkipsWalk) || !HasOneScore(set, out var score))
         {
             return Count(set, out _, out _);
         }

@@ -161,14 +161,19 @@ internal ref struct SortedSetValue : IMemberValue
 
         if (Order is { IsSmall: true, IsSearchFree: false })
         {
+            // Only a wide range is worth the counts of the whole set.
+            var walkedMax = Order.SkipsWalk ? ItemOrder.FewItems : long.MaxValue;
             using var members = Scan(range);
             var met = 0L;
-            while (members.MoveNext())
+            while (met < walkedMax && members.MoveNext())
             {
                 met++;
             }
 
-            return met;
+            if (met < walkedMax)
+            {
+                return met;
+            }
         }
 
         var (first, end) = RanksOf(range);

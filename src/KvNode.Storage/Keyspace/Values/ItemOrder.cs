@@ -38,6 +38,9 @@ public readonly struct ItemOrder
     /// <summary>The node has the counts, and no price depends on the way to a rank. Nodes differ in this.</summary>
     public bool IsSearchFree => IsUnpriced && HasCounts;
 
+    /// <summary>A question has the price of a walk, and nobody pays it. So it may use counts, and make those of a small collection.</summary>
+    public bool SkipsWalk => _count > FewItems && IsUnpriced && (HasCounts || (IsSmall && Layers.Top.Notes.Ranked.HasRoomForSmall));
+
     /// <summary>A search by rank is better than a walk over so many items. A reader with time counts the collection for later ones.</summary>
     /// <param name="mayCharge">A budget may pay for the search in place of the walk. All nodes decide that alike.</param>
     public bool PrefersSearch(long passed, bool mayCharge)
@@ -99,9 +102,6 @@ public readonly struct ItemOrder
     private bool HasCounts => Layers.Top.Notes.Ranked.TryFind(_id, out var ranks) && ranks.IsCountedAt(Layers.Sequence);
 
     private bool IsUnpriced => !Meter.IsOn && !Layers.IsWriting && !Layers.IsEstimatingStep;
-
-    /// <summary>A question has the price of a walk, and nobody pays it. So it may use counts, and make those of a small collection.</summary>
-    private bool SkipsWalk => _count > FewItems && IsUnpriced && (HasCounts || (IsSmall && Layers.Top.Notes.Ranked.HasRoomForSmall));
 
     private StretchSearch Stretches => new(Layers, _id, _kind, _count);
 
