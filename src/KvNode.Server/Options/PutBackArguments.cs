@@ -24,6 +24,8 @@ internal sealed class PutBackArguments(Func<string, string?> environment)
 
     public Option<bool> List { get; } = ToolCommand.BareSwitch("--list", "With `--into`: prints a line for each key, with its result.");
 
+    public Option<bool> AllowEarly { get; } = ToolCommand.BareSwitch("--allow-early", "With `--into`: takes a time that lacks writes before a deletion.");
+
     public Option<bool> OneShard { get; } = ToolCommand.BareSwitch("--one-shard", "With `--into`: takes only the keys of the shard of `--history`, or of a file.");
 
     /// <param name="order">Null: the line has no <c>--into</c>, or is wrong.</param>
@@ -33,7 +35,7 @@ internal sealed class PutBackArguments(Func<string, string?> environment)
         order = null;
         if (result.GetValue(Into) is not { } address)
         {
-            Option[] others = [Only, Except, Rename, Database, Replace, DryRun, List, OneShard];
+            Option[] others = [Only, Except, Rename, Database, Replace, DryRun, List, AllowEarly, OneShard];
             return Array.Find(others, option => result.GetResult(option) is { Implicit: false }) is { } given
                 ? $"{given.Name} needs --into with the address of a running cluster. Without it, a restore builds a new cluster of all keys"
                 : null;
@@ -51,7 +53,13 @@ internal sealed class PutBackArguments(Func<string, string?> environment)
 
         var target = ServerAddress.Require(address).WithLogin(environment("KVNODE_TARGET_USER"), environment("KVNODE_TARGET_PASSWORD"));
         target = target.Password.Length > 0 ? target : target.WithLogin(user: null, environment("REDISCLI_AUTH"));
-        order = new PutBackOrder(target, rules) { Replaces = result.GetValue(Replace), IsDryRun = result.GetValue(DryRun), ListsKeys = result.GetValue(List) };
+        order = new PutBackOrder(target, rules)
+        {
+            Replaces = result.GetValue(Replace),
+            IsDryRun = result.GetValue(DryRun),
+            ListsKeys = result.GetValue(List),
+            AllowsEarlyTime = result.GetValue(AllowEarly),
+        };
         return null;
     }
 

@@ -32,7 +32,7 @@ internal sealed class RestoreArguments
             {
                 _toTime, _occurrence, _beforeEntry, _skipEntry, _skippedByNodes, _history, _allowUnencrypted, _allShards, _toEnd, _detach,
                 _putBack.Into, _putBack.Only, _putBack.Except, _putBack.Rename, _putBack.Database, _putBack.Replace, _putBack.DryRun, _putBack.List,
-                _putBack.OneShard, flags.BackupKey, flags.BackupAddressing,
+                _putBack.AllowEarly, _putBack.OneShard, flags.BackupKey, flags.BackupAddressing,
             },
             Inherited = [flags.Config, flags.Data, flags.LogDirectory, flags.Address, flags.Advertise, flags.Memory, flags.WriteBuffer, flags.Compression],
             Details = "It refuses a damaged source, and a directory with a node's data. The default is the newest state. "

@@ -174,7 +174,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         var early = PutBackRig.Now(client);
 
         // Only the last two commands concern the chosen keys.
-        client.Expect("SELECT 5; FLUSHDB; SELECT 0; PDEL shop:tmp:*; SET shop:tmp:a 1; SET other 2; MSET shop:c 1 shop:d 1; SET shop:e 1", "+OK +OK +OK :0 +OK +OK +OK +OK");
+        client.Expect("SELECT 5; FLUSHDB; SELECT 0; PDEL shop:tmp:*; PDEL shop:none:*; SET shop:tmp:a 1; SET other 2; MSET shop:c 1 shop:d 1; SET shop:e 1", "+OK +OK +OK :0 :0 +OK +OK +OK +OK");
         _ = PutBackRig.Now(client);
         client.Expect("PDEL shop:*; DEL shop:a; SET shop:b new PX 1; SET shop:c new; SELECT 5; DEL shop:d; SELECT 0", ":6 :0 +OK +OK +OK :0 +OK");
         client.Expect("EXPIRE shop:e 100; SET shop:e new XX", ":0 nil");
@@ -183,6 +183,9 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
 
         var warned = PutBack(0, "--to-time", early, "--dry-run");
         Assert.Matches(@"too early to undo the PDEL 'shop:\*' of .*: it leaves out 2 writes", warned);
+        Assert.Contains("nothing was put back", PutBack(ExitCodes.NoInput, "--to-time", early), StringComparison.Ordinal);
+        Assert.Contains("2 keys were put back", PutBack(0, "--to-time", early, "--allow-early", "--rename", "shop:=early:"), StringComparison.Ordinal);
+        client.Expect("KEYS shop:*; KEYS early:*", "['shop:c'] ['early:a', 'early:b']");
         var time = warned.Split("use --to-time ")[1].Split('\n')[0];
         Assert.Contains($"3 writes to these keys before that deletion. To include them, use --to-time {time}", PutBack(ExitCodes.NoInput, "--to-time", empty), StringComparison.Ordinal);
         Assert.Matches($"--to-time is missing.* use --to-time {time}", PutBack(ExitCodes.NoInput));

@@ -70,11 +70,11 @@ public sealed class ShardPutBackTests : IDisposable
         var refusal = _rig.Run(ExitCodes.Usage, _rig.Archive, port, "--only", "shop:", "--before-entry", log.Text.Split('\t')[0]);
         Assert.Contains("Give --to-time instead", refusal, StringComparison.Ordinal);
 
-        var warned = Run(0, port, early);
+        var warned = Run(ExitCodes.NoInput, port, early);
         Assert.Contains($"it leaves out {Carts} writes", warned, StringComparison.Ordinal);
         var output = Run(0, port, warned.Split("use --to-time ")[1].Split('\n')[0]);
         Assert.DoesNotContain("too early", output, StringComparison.Ordinal);
-        Assert.Matches($"only --replace .*'shop:cart:8'.*\n{Carts - 3} keys were put back, 1 exists.* 3 stay deleted", output);
+        Assert.Matches($"only --replace .*'shop:cart:8'.*\n{Carts - 2} keys were put back, 0 exist.* 3 stay deleted", output);
     }
 
     [Fact]

@@ -18,7 +18,7 @@ public sealed partial class HelpTests
         var help = Say($"help {tool.Name}");
         Assert.Equal((help, help), (Say($"{tool.Name} --help"), Say($"{tool.Name} -h")));
         Assert.Contains($"Usage:\n  kvnode {tool.Name} ", help, StringComparison.Ordinal);
-        Assert.InRange(help.Split('\n').Length, 10, tool.Name == "restore" ? 90 : 70);
+        Assert.InRange(help.Split('\n').Length, 10, tool.Name == "restore" ? 95 : 70);
         Assert.All(tool.Options, option => AssertEntry(option.Name, help));
         AssertEntry(tool.Name, Say("help"));
     });

@@ -14,6 +14,9 @@ internal sealed record PutBackOrder(ServerAddress Target, SyncPair Rules)
 
     public bool IsDryRun { get; init; }
 
+    /// <summary>The time is meant, although it leaves out writes before a later deletion.</summary>
+    public bool AllowsEarlyTime { get; init; }
+
     /// <summary>The output has a line for each key.</summary>
     public bool ListsKeys { get; init; }
 }
@@ -28,7 +31,7 @@ internal interface IPastState
     /// <summary>Opens the store of one shard after the other. Each key counts only in the store that has its slot.</summary>
     void Visit(Action<Store, SlotSet> read);
 
-    /// <summary>Reads the archive's log after this state, and warns if the state lacks writes that a later deletion has removed.</summary>
+    /// <summary>Reads the archive's log after this state, and refuses a state that lacks writes which a later deletion has removed.</summary>
     /// <param name="databases">The databases in which this state has chosen keys.</param>
     /// <returns>Null: no later deletion of these keys is known.</returns>
     LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases);

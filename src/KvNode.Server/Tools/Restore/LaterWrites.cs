@@ -56,6 +56,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
     /// <summary>Warns of a time that is too early.</summary>
     /// <param name="databases">The databases in which the restored state has chosen keys.</param>
+    /// <exception cref="MomentNotFoundException">A real run would put back older values, which a second run then keeps.</exception>
     /// <returns>Null: the archive has no later deletion of these keys.</returns>
     public LaterChanges? Report(IReadOnlySet<int> databases)
     {
@@ -74,15 +75,20 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         if (missed.Count > 0)
         {
             var count = string.Create(CultureInfo.InvariantCulture, $"{missed.Count:n0} {(missed.Count == 1 ? "write" : "writes")}");
-            var last = _lastWipes.Values.Where(wipe => used.Contains(wipe.Database)).MaxBy(static wipe => wipe.WallMs)!;
             output.WriteLine(missed.FirstMs < first.WallMs
                 ? $"WARNING: this time is too early to undo {RecentWipes.NameOf(first)}: it leaves out {count} to these keys before that deletion. "
                     + $"To include them, use --to-time {Moment.Text(first.WallMs - 1)}"
                 : $"WARNING: {count} to these keys came just as {RecentWipes.NameOf(first)} ran, so no --to-time includes them. 'kvnode log --values' shows them");
-            if (last.WallMs > endMs)
-            {
-                output.WriteLine($"the archive has further deletions of these keys, up to {RecentWipes.NameOf(last)}");
-            }
+        }
+
+        if (_lastWipes.Values.Where(wipe => used.Contains(wipe.Database)).MaxBy(static wipe => wipe.WallMs) is { } last && last.WallMs > endMs)
+        {
+            output.WriteLine($"WARNING: this also undoes the further deletions of these keys, up to {RecentWipes.NameOf(last)}. --except leaves a prefix out");
+        }
+
+        if (missed.FirstMs < first.WallMs && order is { IsDryRun: false, AllowsEarlyTime: false })
+        {
+            throw new MomentNotFoundException("the time is too early, so nothing was put back. Use the --to-time above, or add --allow-early if you mean this one");
         }
 
         if (_changedBytes > Limits.LaterKeysBytesMax)
@@ -112,6 +118,10 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
         return true;
     }
+
+    /// <summary>The later deletion reaches chosen keys that the earlier one has left.</summary>
+    private bool IsWider(byte[] later, byte[] earlier) => earlier.Length > later.Length && earlier.AsSpan().StartsWith(later)
+        && !order.Rules.Only.All(prefix => Encoding.UTF8.GetBytes(prefix).AsSpan().StartsWith(earlier));
 
     private void Take(ShardLog shard, int database, CommandSpec row, CommandArgs args, long wallMs)
     {
@@ -156,8 +166,11 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         }
 
         var before = shard.Writes.Where(pair => wipe.Database == AllDatabases || wipe.Database == pair.Key).Select(static pair => pair.Value).Aggregate(Writes.None, Writes.Sum);
-        if (shard.FirstWipes.TryAdd(wipe.Database, (wipe, before)))
+
+        // A routine PDEL of a few of the keys must not pass for the accident, if one of all these and more follows.
+        if (!shard.FirstWipes.TryGetValue(wipe.Database, out var known) || IsWider(RecentWipes.PrefixOf(wipe), RecentWipes.PrefixOf(known.Wipe)))
         {
+            shard.FirstWipes[wipe.Database] = (wipe, before);
             shard.Wiped.Add((wipe.Database, new KeyMatcher(wipe.Pattern ?? "*"u8)));
         }
 
