@@ -39,12 +39,15 @@ public sealed class LongTrialTests : IDisposable
 
     private void Run(Random random)
     {
-        _deployment.StartFirst(Tool.OfVariable("KVNODE_RELEASE_1_5_0", "release 1.5.0"));
+        var release = Tool.OfVariable("KVNODE_RELEASE_1_5_0", "release 1.5.0");
+        Assert.Equal("kvnode 1.5.0", Tool.RunOk(release, ["--version"]).Text.TrimEnd());
+        _deployment.StartFirst(release);
         _application = new Application(_deployment, random);
         _faults = new Faults(_deployment.Sharded, random);
-        var resharding = new Resharding(_deployment, _faults);
+        var resharding = new Resharding(_deployment, _faults, random);
 
         RunChapter("the upgrade", Upgrade);
+        RunChapter("an edit of the ACL file", RemoveGuest);
         RunFaultsUntil(() => HasPassed(0.25));
         RunChapter("the growth", load =>
         {
@@ -52,6 +55,7 @@ public sealed class LongTrialTests : IDisposable
             _faults.Cause("snapshot volume", load);
             resharding.Grow(load);
         });
+        RunChapter("an edit of the ACL file at all shards", RemoveGuest);
         RunFaultsUntil(() => HasPassed(0.55) && _faults.HasCausedEach);
         RequireLevelUsageUntil(0.8);
         RunChapter("the way back", resharding.Shrink);
@@ -75,7 +79,10 @@ public sealed class LongTrialTests : IDisposable
         }
 
         cluster.WaitUntil(() => cluster.WaitForLeader().TryInfo()?.Fields is { } info && info["raft_cluster_level"] == info["raft_program_level"], "the level does not rise");
+        _application.DefineNamespaces();
     }
+
+    private void RemoveGuest(HistoryLoad load) => _deployment.Users.RemoveGuest(_deployment.Sharded, load);
 
     private void RunFaultsUntil(Func<bool> isOver)
     {
@@ -134,6 +141,7 @@ public sealed class LongTrialTests : IDisposable
         using var restored = NodeProcess.Start(data);
         using var client = restored.Connect(TimeSpan.FromMinutes(1));
         _application.RequireAll(words => client.Call(words));
+        _deployment.Users.RequireAll(user => !AclFiles.IsRefusal(AclFiles.LogIn(client, user)), "the restored node");
     }
 
     /// <summary>The archive may have a gap only where all disks of a shard were full.</summary>

@@ -1,7 +1,7 @@
-using System.Globalization;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
+using static KvNode.Cluster.Tests.Harness.NamespaceLines;
 
 namespace KvNode.Cluster.Tests;
 
@@ -147,13 +147,6 @@ public sealed class SharedClusterTests
         Assert.All(same, line => Assert.Equal(NumberIn(live[line.Key], "bytes"), NumberIn(line.Value, "bytes")));
         return same.Count;
     }
-
-    private static Dictionary<string, string> LinesAt(ClusterNode node) => Parse(Ask(node, "INFO", "namespaces").Text);
-
-    private static Dictionary<string, string> Parse(string info) =>
-        RaftInfo.Parse(info).Fields.ToDictionary(static field => field.Key["namespace_".Length..], static field => field.Value, StringComparer.Ordinal);
-
-    private static long NumberIn(string line, string field) => long.Parse($",{line}".Split($",{field}=")[1].Split(',')[0], CultureInfo.InvariantCulture);
 
     /// <summary>The definitions of three namespaces, and the cluster's limit.</summary>
     /// <param name="Evicted">The prefixes of database 0 whose keys may be evicted.</param>

@@ -4,9 +4,12 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests.Trial;
 
 /// <summary>The steps of docs/shards.md from one cluster to three shards, and back. Faults hit the shards while their slots move.</summary>
-internal sealed class Resharding(Deployment deployment, Faults faults)
+internal sealed class Resharding(Deployment deployment, Faults faults, Random random)
 {
     private const int FaultsOfMove = 3;
+
+    /// <summary>Two of three nodes leave, so some of these clients are at such a node.</summary>
+    private const int Counters = 12;
 
     /// <summary>The copy of a large value then takes minutes, so the move lasts until the faults are over.</summary>
     private const int SlowBytesPerSecond = 20_000;
@@ -49,20 +52,12 @@ internal sealed class Resharding(Deployment deployment, Faults faults)
         }
     }
 
+    /// <summary>One shard gives its slots away under faults. The other one follows in peace, where the clients must notice nothing.</summary>
     public void Shrink(HistoryLoad load)
     {
         Harness.Cluster[] leaving = [.. Sharded.Shards.Skip(1)];
-        string[] drain = ["drain", .. leaving.Select(static shard => shard.Nodes[0].Advertised)];
-        deployment.Balance(deployment.First);
-        MoveThroughFaults([.. drain, "--keep"], "Done:", load);
-
-        // A removed shard serves nothing, so its clients must have gone back to the balancer.
-        foreach (var node in leaving.SelectMany(static shard => shard.Nodes))
-        {
-            _ = Harness.Cluster.Ask(node, "CLIENT", "KILL", "TYPE", "normal");
-        }
-
-        Sharded.Require(Run(drain).Contains("Done: one cluster", StringComparison.Ordinal), "the shards stay");
+        MoveThroughFaults(["drain", leaving[^1].Nodes[0].Advertised, "--keep"], "Done:", load);
+        DrainBehindBalancer(leaving);
         foreach (var shard in leaving)
         {
             Assert.All(shard.Nodes, static node => Assert.Equal(ExitCodes.Success, node.Terminate()));
@@ -71,6 +66,38 @@ internal sealed class Resharding(Deployment deployment, Faults faults)
         }
 
         load.WaitForProgress();
+    }
+
+    /// <summary>Only <c>/readyz</c> tells the balancer of the drain, and only the leaving nodes tell their clients.</summary>
+    private void DrainBehindBalancer(Harness.Cluster[] leaving)
+    {
+        using var checks = new HealthChecks(Sharded.Nodes);
+        using var load = new FrontLoad(Sharded, deployment.Connect);
+        deployment.Obey(checks);
+        ExactCounter[] counters = [.. Enumerable.Range(0, Counters).Select(i => new ExactCounter(load, i % 4 == 0 ? $"count:{i}" : $"spread:count:{i}"))];
+        load.Start(random, counters);
+        WaitForCounts();
+
+        var output = Run(["drain", .. leaving.Select(static shard => shard.Nodes[0].Advertised)]);
+        Sharded.Require(output.Contains("Done: one cluster", StringComparison.Ordinal), "the shards stay");
+        WaitForCounts();
+        load.StopAndCheck();
+        Sharded.Require(Array.Exists(counters, static counter => counter.HasReconnected), "no client has moved to another node");
+        foreach (var node in leaving.SelectMany(static shard => shard.Nodes))
+        {
+            Sharded.Require(checks.HasAnnouncedRemoval(node), $"{node} has not warned the balancer of its removal");
+            Sharded.WaitUntil(() => !checks.IsReady(node), $"{node} is ready after its removal");
+        }
+
+        deployment.Balance(deployment.First);
+
+        void WaitForCounts()
+        {
+            foreach (var (counter, goal) in counters.Select(static counter => (counter, counter.Count + 20)).ToArray())
+            {
+                load.WaitUntil(() => counter.Count >= goal, $"{counter} stands still");
+            }
+        }
     }
 
     private void MoveThroughFaults(string[] words, string done, HistoryLoad load)
