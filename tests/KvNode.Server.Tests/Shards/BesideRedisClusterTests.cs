@@ -97,7 +97,7 @@ public sealed partial class BesideRedisClusterTests : IDisposable
     }
 
     /// <summary>The part of an error that a cluster decides. Another error has none.</summary>
-    [GeneratedRegex("^(MOVED [0-9]+|CROSSSLOT.*|CLUSTERDOWN|TRYAGAIN|ERR .* in [cC]luster mode|ERR .* shard|ERR Script attempted to access keys|ERR Can not run script on cluster)")]
+    [GeneratedRegex("^(MOVED [0-9]+|CROSSSLOT.*|CLUSTERDOWN|TRYAGAIN|ERR .* in [cC]luster mode|ERR (?!An LFU).* shard|ERR Script attempted to access keys|ERR Can not run script on cluster)")]
     private static partial Regex Verdict();
 
     private static RespArgument[] WordsOf(IEnumerable<string> words) => [.. words.Select(static word => (RespArgument)Wire.Bytes(word))];
