@@ -60,6 +60,33 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
         Assert.True(costOfMany <= TimesMax * cost, $"{costOfMany} ms, and {cost} ms for {LargeCollections.Few} members: {commands}");
     }
 
+    /// <summary>A walk over 4,000 members would take thirteen times as long as one over 300.</summary>
+    [Theory]
+    [InlineData("ZCOUNT", "-inf +inf")]
+    [InlineData("ZLEXCOUNT", "- +")]
+    public void AWideCountInAMiddleSortedSetWalksNoRange(string command, string range)
+    {
+        using var client = _node.Connect();
+        var costs = Array.ConvertAll([300, 4000], members =>
+        {
+            var key = $"{command}{members}";
+            _ = client.Ask(Lines($"ZADD {key} {string.Join(' ', Enumerable.Range(0, members).Select(static i => $"0 member{i}"))}", times: 1));
+            var rounds = new List<double>();
+            for (var round = 1; round <= Rounds; round++)
+            {
+                // The counts must follow the writes.
+                _ = client.Ask("ZADD", key, "0", $"new{round}");
+                Assert.Equal($":{members + round}\r\n", client.Ask(Lines($"{command} {key} {range}", times: 1)));
+                rounds.Add(Cost(client, Lines($"{command} {key} {range}", Calls)));
+            }
+
+            return Median(rounds);
+        });
+        Assert.True(costs[1] <= 5 * costs[0], $"{costs[1]} ms, and {costs[0]} ms for 300 members");
+
+        static byte[][] Lines(string line, int times) => [.. Enumerable.Repeat(Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]).Raw, times)];
+    }
+
     /// <summary>Whatever is not done in pieces, or on a thread of its own, lets the other client have one turn at most.</summary>
     [Theory]
     [InlineData("HGETALL hash1000000")]
