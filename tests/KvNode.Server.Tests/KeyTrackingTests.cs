@@ -54,14 +54,30 @@ public sealed class KeyTrackingTests : IDisposable
         var tracking = new KeyTracking();
         _ = Begin(tracking, TrackingModes.Broadcast);
         tracking.BeginBatch();
-        tracking.Change("kept"u8);
+        tracking.Change(0, "kept"u8);
         var mark = tracking.Mark();
-        tracking.Change("undone"u8);
+        tracking.Change(0, "undone"u8);
         tracking.ChangeAll();
         tracking.UndoTo(mark);
         tracking.Release(hasWritten: true);
         Write(tracking, "next");
         _output.Expect(["kept", "next"]);
+    }
+
+    [Fact]
+    public void AClientThatSkipsItsOwnWritesHearsOfALaterOneInTheSameBatch()
+    {
+        var tracking = new KeyTracking();
+        var client = Begin(tracking, TrackingModes.Broadcast | TrackingModes.NoLoop);
+        tracking.BeginBatch();
+        tracking.Writer = client;
+        tracking.Change(0, "own"u8);
+        tracking.Change(0, "shared"u8);
+        tracking.Writer = null;
+        tracking.Change(0, "shared"u8);
+        tracking.Release(hasWritten: true);
+        Write(tracking, "next");
+        _output.Expect(["shared", "next"]);
     }
 
     [Fact]
@@ -77,7 +93,7 @@ public sealed class KeyTrackingTests : IDisposable
 
         client.RememberReads(_keyspace.Store.OpenView);
         _keyspace.Put("k", "new");
-        tracking.Change("k"u8);
+        tracking.Change(0, "k"u8);
         tracking.Release(hasWritten: true);
         _output.Expect("");
         Assert.Equal(0, tracking.Counts.Keys);
@@ -141,7 +157,7 @@ public sealed class KeyTrackingTests : IDisposable
     private void Write(KeyTracking tracking, string key)
     {
         tracking.BeginBatch();
-        tracking.Change(Encoding.ASCII.GetBytes(key));
+        tracking.Change(0, Encoding.ASCII.GetBytes(key));
         _keyspace.Put(key, "new");
         tracking.Release(hasWritten: true);
     }

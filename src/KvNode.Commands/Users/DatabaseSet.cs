@@ -69,7 +69,7 @@ internal sealed class DatabaseSet
     {
         at = 0;
         var reach = command.Reach;
-        if (reach.HasAllDatabases || reach.HeardPrefixes?.Invoke(args) is not null)
+        if (reach.HasAllDatabases)
         {
             return ContainsAll(scope.Databases);
         }

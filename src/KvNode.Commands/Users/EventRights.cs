@@ -45,6 +45,23 @@ internal static class EventRights
         }
 
         var key = channel.StartsWith("__keyspace@"u8) ? rest[(digits + "__:"u8.Length)..] : message;
-        return selector.Databases.Contains(database) && (!isStrict || selector.Lists(key));
+        return Shows(selector, database, key, isStrict);
     }
+
+    /// <summary>Whether a client that tracks a prefix hears that this key has changed.</summary>
+    public static bool MayHearOfKey(UserRights rights, int database, ReadOnlySpan<byte> key, bool isStrict)
+    {
+        foreach (var selector in rights.Selectors)
+        {
+            if (Shows(selector, database, key, isStrict))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static bool Shows(Selector selector, int database, ReadOnlySpan<byte> key, bool isStrict) =>
+        selector.Databases.Contains(database) && (!isStrict || selector.Lists(key));
 }

@@ -24,7 +24,7 @@ internal static class Refusals
         {
             Denial.Command => $"run the '{command.DisplayName}' command",
             Denial.Database when at > 0 => $"access database {name}",
-            Denial.Database when NeedsAllDatabases(command) => "access all databases",
+            Denial.Database when command.Reach.HasAllDatabases => "access all databases",
             Denial.Database => $"access database {(command.Reach.HasFirstDatabase ? 0 : database)}",
             Denial.Key => $"access the '{name}' key",
             Denial.Keyspace => $"access the keys that '{command.DisplayName}' reaches, which acl-strict-keyspace demands",
@@ -32,13 +32,11 @@ internal static class Refusals
         };
     }
 
-    private static bool NeedsAllDatabases(CommandSpec command) => command.Reach.HasAllDatabases || command.Reach.HeardPrefixes is not null;
-
     /// <remarks>The writes have Valkey's words.</remarks>
     private static string Reason(Denial denial, CommandSpec command, string user) => denial switch
     {
         Denial.Command => $"User {user} has no permissions to run the '{command.DisplayName}' command",
-        Denial.Database when command is not WriteCommand && NeedsAllDatabases(command) => $"No permissions to access all databases, which '{command.DisplayName}' reaches",
+        Denial.Database when command is not WriteCommand && command.Reach.HasAllDatabases => $"No permissions to access all databases, which '{command.DisplayName}' reaches",
         Denial.Database => "No permissions to access database",
         Denial.Key => "No permissions to access a key",
         Denial.Keyspace => $"No permissions to access the keys that '{command.DisplayName}' reaches, which acl-strict-keyspace demands",

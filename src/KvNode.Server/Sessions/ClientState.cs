@@ -120,6 +120,10 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         return EventRights.MayHear(user.Rights, channel, message.ReadText(), Users.IsStrict);
     }
 
+    public bool HearsAllDatabases => Login.Rights.Selectors.TrueForAll(static selector => selector.Databases.IsAll);
+
+    public bool MayHear(int database, ReadOnlySpan<byte> key) => EventRights.MayHearOfKey(Login.Rights, database, key, Users.IsStrict);
+
     public LoginOutcome LogIn(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password)
     {
         var user = Users.Find(name) ?? User.Nobody;

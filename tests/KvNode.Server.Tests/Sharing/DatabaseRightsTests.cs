@@ -31,7 +31,7 @@ public sealed class DatabaseRightsTests : IDisposable
     [InlineData(3, "SLOTSRESTORE-ASYNC-SELECT 0", NoDatabase)]
     [InlineData(3, "FT._LIST", NoDatabase)]
     [InlineData(3, "CLUSTER GETKEYSINSLOT 0 9", NoDatabase)]
-    [InlineData(3, "CLIENT TRACKING ON BCAST", "-NOPERM No permissions to access all databases, which 'client|tracking' reaches")]
+    [InlineData(3, "CLIENT TRACKING ON BCAST", "OK")]
     [InlineData(3, "CLIENT TRACKING ON", "OK")]
     [InlineData(0, "SPUBLISH c m", "0")]
     public void ACommandNeedsEachDatabaseThatItReaches(int selected, string command, string reply)

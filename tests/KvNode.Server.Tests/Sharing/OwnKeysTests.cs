@@ -200,6 +200,22 @@ public sealed class OwnKeysTests : IDisposable
     }
 
     [Theory]
+    [InlineData("~a:*", "a:0 a:3 a:5")]
+    [InlineData("~a:* db=0", "a:0")]
+    [InlineData("~a:* db=0,5", "a:0 a:5")]
+    [InlineData("~a:* db=0 (~a:* db=3 +get)", "a:0 a:3")]
+    [InlineData("~a:* db=0 (~b:* db=3 +get)", "a:0")]
+    public void AClientThatTracksAPrefixHearsOnlyOfItsDatabases(string rules, string keys)
+    {
+        Assert.Equal("OK", _node.AsAdmin(Strict));
+        _node.LogIn(rules);
+        _ = _node.App.AskUntil("+OK\r\n", CopyNode.Encode(["HELLO", "3"]), CopyNode.Encode(["CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "a:"]));
+        _ = _node.AsAdmin("MULTI ; SET a:0 1 ; SELECT 3 ; SET a:3 1 ; SELECT 5 ; SET a:5 1 ; SELECT 0 ; EXEC");
+        Assert.Equal("OK", _node.AsAdmin("SET a:end 1"));
+        Assert.Equal(keys, string.Join(' ', _node.App.AskUntil("a:end\r\n").Split("\r\n").Where(static line => line is ['a', ':', ..])));
+    }
+
+    [Theory]
     [InlineData("no", "~a:* &*", "0 b:1, 3 a:1, 0 a:1")]
     [InlineData("no", "~* &* db=0", "0 b:1, 0 a:1")]
     [InlineData("yes", "~a:* &*", "3 a:1, 0 a:1")]

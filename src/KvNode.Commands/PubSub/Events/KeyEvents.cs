@@ -108,7 +108,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         foreach (var (database, key) in _expired)
         {
             PublishExpired(view, database, key);
-            tracking.Change(key);
+            tracking.Change(database, key);
         }
 
         return _expired;
@@ -125,7 +125,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     {
         if (database < StoreLimits.DatabasesMax)
         {
-            tracking.Change(key);
+            tracking.Change(database, key);
         }
 
         if (_view is not { } view || database >= StoreLimits.DatabasesMax
@@ -151,7 +151,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     /// <summary>It needs neither a lookup nor a place in <see cref="Changed"/>.</summary>
     public void Removing(int database, ReadOnlySpan<byte> key)
     {
-        tracking.Change(key);
+        tracking.Change(database, key);
         if (IsHeard)
         {
             Publish(KeyEventKinds.Generic, "del"u8, database, key);

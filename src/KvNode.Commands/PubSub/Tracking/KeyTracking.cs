@@ -18,7 +18,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
 
     // The apply thread's: the keys that the present batch writes, one after another.
     private readonly ArrayBufferWriter<byte> _changedBytes = new();
-    private readonly List<(int Length, TrackingClient? Writer)> _changed = [];
+    private readonly List<(int Database, int Length, TrackingClient? Writer)> _changed = [];
     private bool _hasAllChanged;
     private TrackingClient? _writerOfAll;
     private bool _isListening;
@@ -134,7 +134,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
     }
 
     /// <summary>A key gets another value, or goes.</summary>
-    public void Change(ReadOnlySpan<byte> key)
+    public void Change(int database, ReadOnlySpan<byte> key)
     {
         if (!_isListening || _hasAllChanged)
         {
@@ -148,7 +148,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
         }
 
         _changedBytes.Write(key);
-        _changed.Add((key.Length, Writer));
+        _changed.Add((database, key.Length, Writer));
     }
 
     /// <summary>The changes so far, for <see cref="UndoTo"/>.</summary>
@@ -240,7 +240,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
     private void TellChanged()
     {
         var rest = _changedBytes.WrittenSpan;
-        foreach (var (length, writer) in _changed)
+        foreach (var (database, length, writer) in _changed)
         {
             var key = rest[..length];
             rest = rest[length..];
@@ -253,7 +253,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
                 }
             }
 
-            _prefixes.Change(key, writer);
+            _prefixes.Change(database, key, writer);
         }
 
         _prefixes.Release(Notify);

@@ -48,14 +48,14 @@ internal sealed class PrefixClients
     }
 
     /// <summary>Notes a key that has changed.</summary>
-    public void Change(ReadOnlySpan<byte> key, TrackingClient? writer)
+    public void Change(int database, ReadOnlySpan<byte> key, TrackingClient? writer)
     {
         byte[]? copy = null;
         foreach (var (name, prefix) in _prefixes)
         {
             if (key.StartsWith(name))
             {
-                _ = prefix.Changed.TryAdd(copy ??= key.ToArray(), writer);
+                prefix.Changed.Add(new ChangedKey(database, copy ??= key.ToArray(), writer));
             }
         }
     }
@@ -73,44 +73,36 @@ internal sealed class PrefixClients
         }
     }
 
+    private readonly record struct ChangedKey(int Database, byte[] Key, TrackingClient? Writer);
+
     private sealed class Prefix
     {
         public HashSet<TrackingClient> Clients { get; } = [];
 
-        /// <summary>The changed keys, and the client that was the first to write each.</summary>
-        public SortedDictionary<byte[], TrackingClient?> Changed { get; } = new(KeyComparer.Instance);
+        /// <summary>A key stands here once for each write.</summary>
+        public List<ChangedKey> Changed { get; } = [];
 
         public void Release(Action<TrackingClient, byte[], bool> tell)
         {
-            var writers = Changed.Values.ToHashSet();
-            var all = CommandArgs.Encode([.. Changed.Keys]);
+            var writers = Changed.Select(static change => change.Writer).ToHashSet();
+            byte[]? all = null;
             foreach (var client in Clients)
             {
-                if (!writers.Contains(client))
+                var hasWritten = writers.Contains(client);
+                var skipsOwn = hasWritten && client.Options is { } options && options.Has(TrackingModes.NoLoop);
+                var heard = skipsOwn || !client.HearsAllDatabases
+                    ? Changed.FindAll(change => !(skipsOwn && change.Writer == client) && client.MayHear(change.Database, change.Key))
+                    : Changed;
+                if (heard.Count > 0)
                 {
-                    tell(client, all, false);
-                }
-                else if (client.Options is { } options && options.Has(TrackingModes.NoLoop))
-                {
-                    TellOthers(client, tell);
-                }
-                else
-                {
-                    tell(client, all, true);
+                    tell(client, heard.Count == Changed.Count ? all ??= MessageOf(heard) : MessageOf(heard), hasWritten && !skipsOwn);
                 }
             }
 
             Changed.Clear();
         }
 
-        /// <summary>The client does not want to hear of its own writes.</summary>
-        private void TellOthers(TrackingClient client, Action<TrackingClient, byte[], bool> tell)
-        {
-            var others = Changed.Where(pair => pair.Value != client).Select(static pair => pair.Key).ToArray();
-            if (others.Length > 0)
-            {
-                tell(client, CommandArgs.Encode(others), false);
-            }
-        }
+        private static byte[] MessageOf(List<ChangedKey> changes) =>
+            CommandArgs.Encode([.. new SortedSet<byte[]>(changes.Select(static change => change.Key), KeyComparer.Instance)]);
     }
 }

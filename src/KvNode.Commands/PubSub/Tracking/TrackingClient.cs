@@ -37,6 +37,12 @@ internal interface ITrackingOutput
 
     bool IsSubscriber { get; }
 
+    /// <summary>False: <see cref="MayHear"/> decides for each key of a prefix.</summary>
+    bool HearsAllDatabases => true;
+
+    /// <summary>Whether the client's user may learn the name of this key. Any thread.</summary>
+    bool MayHear(int database, ReadOnlySpan<byte> key) => true;
+
     /// <summary>Sends a message that answers no command. Any thread; must not block.</summary>
     void Push(ReadOnlySpan<byte> message);
 
@@ -88,6 +94,12 @@ internal sealed class TrackingClient(KeyTracking tracking, ITrackingOutput outpu
     /// <summary>The keys that the present command reads are to be remembered.</summary>
     public bool WantsReads => _options is { } options
         && (options.Has(TrackingModes.OptIn) ? IsCaching == true : IsCaching != false || !options.Has(TrackingModes.OptOut));
+
+    /// <inheritdoc cref="ITrackingOutput.HearsAllDatabases"/>
+    public bool HearsAllDatabases => _output is { HearsAllDatabases: true };
+
+    /// <inheritdoc cref="ITrackingOutput.MayHear"/>
+    public bool MayHear(int database, ReadOnlySpan<byte> key) => _output is { } output && output.MayHear(database, key);
 
     public void TurnOn(TrackingOptions options)
     {
