@@ -40,6 +40,7 @@ public sealed class LogToolTests : IDisposable
         Assert.Contains(List("--until", flush[1]), line => line[0] == flush[0]);
         Assert.Contains(List("--since", "2020-01-01T00:00:00Z"), line => line[0] == flush[0]);
         Assert.Empty(List("--since", "2200-01-01T00:00:00Z"));
+        Assert.Contains(List("--since", "1d"), line => line[0] == flush[0]);
         Assert.Empty(List("--until", "2020-01-01T00:00:00Z"));
 
         var all = List("--values").Select(Rest).ToArray();

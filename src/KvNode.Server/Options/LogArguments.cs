@@ -11,7 +11,7 @@ internal sealed class LogArguments
 {
     private readonly Argument<string> _from = ToolCommand.Operand("FROM", "The archive of `--backup-to`, or a node's directory.");
     private readonly Option<string> _history = ToolCommand.Flag("--history", "NAME", "Reads only this history of the archive.");
-    private readonly Option<string> _since = ToolCommand.Flag("--since", "TIME", "Lists entries from this time on, such as 2026-12-25T10:00:00Z.");
+    private readonly Option<string> _since = ToolCommand.Flag("--since", "TIME", "Lists entries from this time on, such as 2026-12-25T10:00:00Z, or 15m for the last 15 minutes.");
     private readonly Option<string> _until = ToolCommand.Flag("--until", "TIME", "Lists entries up to this time.");
     private readonly Option<string[]> _commands = new("--command") { HelpName = "NAME,...", Description = "Lists only these commands." };
     private readonly Option<string> _key = ToolCommand.Flag(
@@ -41,10 +41,11 @@ internal sealed class LogArguments
     {
         var from = result.GetRequiredValue(_from);
         var (sinceMs, untilMs) = (long.MinValue, long.MaxValue);
+        var nowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         string[] commands = [.. (result.GetValue(_commands) ?? []).SelectMany(static names => names.Split(',', StringSplitOptions.TrimEntries))];
         var problem = ObjectStore.Problem(from) is { } noPlace ? $"'{from}': {noPlace}"
-            : result.GetValue(_since) is { } since && TimeParser.Parse(since, out sinceMs) is { } noStart ? $"--since: {noStart}"
-            : result.GetValue(_until) is { } until && TimeParser.Parse(until, out untilMs) is { } noEnd ? $"--until: {noEnd}"
+            : result.GetValue(_since) is { } since && TimeParser.ParseTimeOrAge(since, nowMs, out sinceMs) is { } noStart ? $"--since: {noStart}"
+            : result.GetValue(_until) is { } until && TimeParser.ParseTimeOrAge(until, nowMs, out untilMs) is { } noEnd ? $"--until: {noEnd}"
             : sinceMs > untilMs ? "--since is later than --until"
             : Array.Find(commands, static name => !IsCommand(name)) is { } unknown ? $"--command: there is no command '{unknown}'"
             : null;

@@ -45,6 +45,26 @@ internal static partial class TimeParser
         }
     }
 
+    /// <summary>Also takes an age such as <c>15m</c>, which counts back from <paramref name="nowMs"/>.</summary>
+    /// <inheritdoc cref="Parse(string, out long)"/>
+    public static string? ParseTimeOrAge(string text, long nowMs, out long value)
+    {
+        if (Age().Match(text) is not { Success: true } age)
+        {
+            return Parse(text, out value);
+        }
+
+        var unitMs = age.Groups["unit"].Value switch
+        {
+            "s" => TimeSpan.MillisecondsPerSecond,
+            "m" => TimeSpan.MillisecondsPerMinute,
+            "h" => TimeSpan.MillisecondsPerHour,
+            _ => TimeSpan.MillisecondsPerDay,
+        };
+        value = nowMs - (long.Parse(age.Groups["count"].Value, CultureInfo.InvariantCulture) * unitMs);
+        return null;
+    }
+
     /// <summary>The length tells the unit, from 2001 to 2286. A date without dashes has another length.</summary>
     private static long OfNumber(Match number)
     {
@@ -139,6 +159,10 @@ internal static partial class TimeParser
 
     [GeneratedRegex(@"\b(mon|tue|wed|thu|fri|sat|sun)\b|\b(mon|tues|wednes|thurs|fri|satur|sun)day\b", Options, MatchMillisecondsMax)]
     private static partial Regex Weekday();
+
+    /// <summary>Only in lower case, because M is a month in other tools.</summary>
+    [GeneratedRegex("^(?<count>[0-9]{1,6})(?<unit>[smhd])$", RegexOptions.None, MatchMillisecondsMax)]
+    private static partial Regex Age();
 
     [GeneratedRegex(@"\s\(?(GMT|UTC)?(?<offset>[+-][0-9]{1,2}(:?[0-9]{2})?)(?![0-9:])\)?", Options, MatchMillisecondsMax)]
     private static partial Regex Offset();

@@ -28,6 +28,18 @@ public sealed class TimeParserTests
     });
 
     [Theory]
+    [InlineData("90s", 90)]
+    [InlineData("15m", 900)]
+    [InlineData("2h", 7200)]
+    [InlineData("7d", 604_800)]
+    [InlineData("2026-12-25T09:59:00Z", 60)]
+    public void AnAgeCountsBackFromNow(string text, long seconds)
+    {
+        Assert.Null(TimeParser.ParseTimeOrAge(text, TenMs, out var value));
+        Assert.Equal(TenMs - (seconds * 1000), value);
+    }
+
+    [Theory]
     [InlineData("it has no zone", "2026-12-25T10:00:00", "2026-12-25 10:00:00.123456", "25 Dec 2026 10:00:00.123", "Fri Dec 25 10:00:00 2026", "2026-12-25 10:00 PM")]
     [InlineData("no time of day", "2026-12-25", "yesterday", "", "2026-12-25+01:00")]
     [InlineData("no date", "10:00:00Z", "01/02/2026 10:00 UTC", "2026-02-30T10:00:00Z", "Dec 25 10:00:00 UTC", "2026-12-25 10:00 +01:00 +02:00")]
