@@ -287,6 +287,7 @@ internal sealed class RigNode : IAsyncDisposable
         [
             .. MemberQuestions.AboutNode(Engine, executor, new MemberAddresses(Engine, announced: ""), new MemberProbes(Engine, [Directory]), events, order.AnswerHealth),
             .. MemberQuestions.AboutState(_store, executor, new StartupWatch(Engine), new AutoCompaction(Engine, _store, slackPercent: 0, log), scrub, order, static () => null),
+            .. MemberQuestions.AboutReplication(new ReplicationWatch(Engine, executor.State, static () => null, static _ => { })),
         ]);
     }
 }

@@ -236,8 +236,23 @@ sixth_level_reads() {
     printf '%s\n' 'TS.RANGE preset - +' 'TS.RANGE preset_AVG_100 - + LATEST' 'TS.RANGE preset_MAX_1000_5 - + LATEST' 'BF.INFO preset-filter'
 }
 
+# The forms of cluster level 7: lists in blocks, larger collections in one record, namespaces, and the databases and limits of a user.
+seventh_level_writes() {
+    echo "RPUSH blocks $(seq -s ' ' 3000)"
+    printf '%s\n' "LINSERT blocks BEFORE 1500 $(repeat l 3000)" 'LREM blocks 0 700' 'LSET blocks 2000 changed' 'LPOP blocks 70' 'LPUSH blocks first'
+    echo "HSETEX one-record PXAT 32503680000000 FIELDS 60 $(seq -s ' ' -f 'field-%g value' 60)"
+    echo "SADD one-record-set $(seq -s ' ' -f 'member-%g' 120)"
+    echo 'CONFIG SET namespace-users "user:* maxmemory=100mb policy=allkeys-lru" namespace-other-database "db=16 maxmemory=1mb"'
+    echo 'ACL SETUSER tenant on nopass db=0,16 ~user:* +@all -@admin work-budget=50 maxclients=20'
+}
+
+seventh_level_reads() {
+    printf '%s\n' 'LRANGE blocks 0 -1' 'LINDEX blocks 1400' 'HGETALL one-record' 'HPEXPIRETIME one-record FIELDS 1 field-60' 'SORT_RO one-record-set ALPHA'
+}
+
 # An export as commands does not have this state.
 state_reads() {
+    ! is_since 1.6.0 || printf '%s\n' 'CONFIG GET namespace-users' 'CONFIG GET namespace-other-database' 'ACL GETUSER tenant'
     ! is_since 1.5.0 || printf 'CONFIG GET %s\n%.0s' "${sixth_level_settings[@]}"
     ! is_since 1.4.0 || echo 'CONFIG GET redis-version'
     printf '%s\n' 'CONFIG GET databases' 'CONFIG GET collection-order' 'ACL GETUSER reader' \
@@ -280,6 +295,7 @@ write_later() {
     ! is_since 1.3.0 || write_fourth_level
     ! is_since 1.4.0 || write_fifth_level
     ! is_since 1.5.0 || write sixth_level_writes
+    ! is_since 1.6.0 || write seventh_level_writes
     write later_writes
 }
 
@@ -471,6 +487,7 @@ record_anchor() {
 {
     echo 'KEYS * WITHVALUES'
     echo DBSIZE
+    ! is_since 1.6.0 || seventh_level_reads
     ! is_since 1.5.0 || sixth_level_reads
     ! is_since 1.4.0 || fifth_level_reads
     ! is_since 1.3.0 || fourth_level_reads

@@ -12,6 +12,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void ArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -25,6 +26,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void UpgradedNodeGoesOnInItsHistoryAndEarlierMomentsStay(string version)
     {
         using var release = new RecordedRelease(version);
@@ -53,6 +55,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void EncryptedArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -67,6 +70,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void ArchiveEndsWithACleanShutdown(string version)
     {
         using var release = new RecordedRelease(version);

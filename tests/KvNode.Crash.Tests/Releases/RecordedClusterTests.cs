@@ -17,6 +17,7 @@ public sealed class RecordedClusterTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void MembersEndWithOneStateAndWithoutTheUncommittedWrite(string version)
     {
         using var release = new RecordedRelease(version);
@@ -43,7 +44,7 @@ public sealed class RecordedClusterTests
         release.AssertHasAll(third);
 
         // The absent member keeps the cluster at the minimum, because it may come back with a hold.
-        Assert.Equal(ClusterLevel.Minimum, UpgradeSteps.Info(third, "raft_cluster_level"));
+        Assert.Equal(version == Eighth ? ClusterLevel.Seventh : ClusterLevel.Minimum, UpgradeSteps.Info(third, "raft_cluster_level"));
         using var first = release.StartMember(1);
         release.AssertHasAll(first);
         release.AssertHasAll(second);

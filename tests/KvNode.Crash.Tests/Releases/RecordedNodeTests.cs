@@ -35,6 +35,10 @@ public sealed class RecordedNodeTests
     [InlineData(Seventh, "killed")]
     [InlineData(Seventh, "unflushed")]
     [InlineData(Seventh, "apart")]
+    [InlineData(Eighth, "stopped")]
+    [InlineData(Eighth, "killed")]
+    [InlineData(Eighth, "unflushed")]
+    [InlineData(Eighth, "apart")]
     public void DirectoryIsSoundAndOpensWhole(string version, string name)
     {
         using var release = new RecordedRelease(version);
@@ -63,6 +67,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void NodeThatWaitedToBeAddedCanBeAdded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -82,6 +87,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void BackupLoadsWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -100,6 +106,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void BackupIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -120,6 +127,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void BothDirectoriesLeadToEarlierAndNewBackups(string version)
     {
         using var release = new RecordedRelease(version);
@@ -136,6 +144,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void NodeKnowsTheRedisFileThatItHasLoaded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -153,6 +162,7 @@ public sealed class RecordedNodeTests
     [Theory]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void NodeKeepsTheOffsetOfItsClock(string version)
     {
         using var release = new RecordedRelease(version);

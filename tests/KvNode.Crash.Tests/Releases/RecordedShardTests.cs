@@ -12,6 +12,7 @@ public sealed class RecordedShardTests
     [InlineData(Fifth)]
     [InlineData(Sixth)]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void ShardsKeepTheirSlotsAndFinishTheirMove(string version)
     {
         using var release = new RecordedRelease(version);
@@ -32,6 +33,7 @@ public sealed class RecordedShardTests
 
     [Theory]
     [InlineData(Seventh)]
+    [InlineData(Eighth)]
     public void TheAnchorShardKeepsItsKeysAndEachWriteOfABalancerPort(string version)
     {
         using var release = new RecordedRelease(version);

@@ -54,6 +54,11 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
         new(StoreSource.Question, "store source", "1.5.0", 8, 8),
         new(StepAnswer.VoteQuestion, "scrub vote", "1.5.0", 8, 8),
         new(MemberLoads.Question, "load by user", "1.6.0", 8, 8),
+        new(MemberSize.NamespaceQuestion, "namespace", "1.6.0", 1, Any),
+        new(HotKeyMessages.Question, "hotkeys", "1.6.0", 10, Any),
+        new(PauseState.Question, "client pause", "1.6.0", 24, 24),
+        new(ReplicationWatch.Question, "good replicas", "1.6.0", 8, 8),
+        new(LineSurvey.Question, "access-lines", "1.6.0", 16, 16),
     ];
 
     private readonly TempDirectory _directory = new("questions");

@@ -41,6 +41,7 @@ public sealed class BudgetEdgeTests : IDisposable
     [InlineData(ClusterLevel.Fourth)]
     [InlineData(ClusterLevel.Fifth)]
     [InlineData(ClusterLevel.Sixth)]
+    [InlineData(ClusterLevel.Seventh)]
     public void AReleasedLevelAcceptsAndRefusesTheSame(int level)
     {
         _node.Level = level;
@@ -114,6 +115,11 @@ public sealed class BudgetEdgeTests : IDisposable
         if (level >= ClusterLevel.Sixth)
         {
             Require("CONFIG SET ts-compaction-policy avg:1m:1h;max:1h:1d bf-initial-size 5000");
+        }
+
+        if (level >= ClusterLevel.Seventh)
+        {
+            Require($"RPUSH ids {Numbers} {Numbers} {Numbers} {Numbers} {Numbers} {Numbers}");
         }
     }
 

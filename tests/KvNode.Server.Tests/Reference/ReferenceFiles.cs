@@ -11,7 +11,7 @@ namespace KvNode.Server.Tests;
 internal static partial class ReferenceFiles
 {
     /// <summary>No recording up to this level is ever written again.</summary>
-    public const int ReleasedLevel = ClusterLevel.Sixth;
+    public const int ReleasedLevel = ClusterLevel.Seventh;
 
     // A recording of a later level has only what differs from the level before.
     private const int LastWholeLevel = ClusterLevel.Second;
