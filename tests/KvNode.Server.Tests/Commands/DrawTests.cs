@@ -263,6 +263,28 @@ public sealed class DrawTests : IDisposable
         Assert.False(ranked.TryFind(2, out _));
     }
 
+    [Fact]
+    public void AnIdleSmallCollectionGivesUpItsPlace()
+    {
+        const ulong Busy = 1;
+        var ranked = new RankedCollections();
+        for (var id = Busy; id <= RankedCollections.SmallMax; id++)
+        {
+            Assert.True(ranked.TryAdmitSmall());
+            _ = ranked.Watch(id, Collection.Member, writer: null);
+        }
+
+        // A command of the batch may have paid for any of them.
+        ranked.BeginBatch();
+        Assert.DoesNotContain(Enumerable.Range(0, 3 * RankedCollections.WalksPerSweep), _ => ranked.TryAdmitSmall());
+        ranked.EndBatch(published: 0);
+
+        var busy = ranked.Watch(Busy, Collection.Member, writer: null);
+        Assert.Equal(1, Enumerable.Range(0, RankedCollections.WalksPerSweep).Count(_ => ranked.TryAdmitSmall()));
+        Assert.True(ranked.TryFind(Busy, out var found) && found == busy);
+        Assert.False(ranked.TryFind(Busy + 1, out _));
+    }
+
     private static string[] Names(string reply) =>
         Wire.ToJson(reply) is JsonArray array ? [.. array.Select(static name => name!.ToString())] : [Wire.ToJson(reply).ToString()];
 

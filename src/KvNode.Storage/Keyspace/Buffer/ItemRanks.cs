@@ -47,6 +47,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
     private int _keptStretches;
     private int _changesMax = ChangesMax;
     private int _holds;
+    private bool _isIdle;
 
     // The lead of recent changes, which count twice, over questions.
     private int _changesAhead;
@@ -90,6 +91,18 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
     /// <summary>The log has all changes since this moment.</summary>
     public bool Reaches(ulong sequence) => !IsLost && sequence >= _forgotten;
+
+    /// <summary>It is a hint, and takes no lock. Readers of a busy collection write nothing.</summary>
+    public void NoteQuestion()
+    {
+        if (_isIdle)
+        {
+            _isIdle = false;
+        }
+    }
+
+    /// <summary>Whether no question has come since the last call, and no count is under way.</summary>
+    public bool TakeIdleness() => Interlocked.Exchange(ref _isIdle, value: true) && _holds == 0;
 
     /// <summary>Keeps far more changes until <see cref="Release"/>.</summary>
     public void Hold() => Interlocked.Increment(ref _holds);

@@ -17,6 +17,13 @@ internal sealed class RankedCollections
     /// <summary>So many are remembered. Together they keep as many changes as <see cref="CollectionsMax"/> would.</summary>
     public const int RememberedMax = 1024;
 
+    /// <summary>So many of them may be small enough for a walk.</summary>
+    public const int SmallMax = RememberedMax / 4;
+
+    /// <summary>After so many refusals of a small collection, those that nobody has asked for since the last such moment are forgotten.
+    /// It is far more than <see cref="SmallMax"/>, so that new counts stay cheap beside the walks if all collections are asked for in turn.</summary>
+    public const int WalksPerSweep = 4096;
+
     /// <summary>The most memory for copies of names.</summary>
     public const int NameBytesMax = 32 * 1024 * 1024;
 
@@ -41,6 +48,8 @@ internal sealed class RankedCollections
     // Collections that readers ask for during a batch, which may have changed them before. From its end on, their changes are noted.
     private readonly HashSet<(ulong Id, byte Kind)> _asked = [];
     private volatile int _count;
+    private volatile int _countMaxForSmall = SmallMax;
+    private int _walks;
     private bool _isWriting;
     private ulong _published;
     private ulong _publishedBefore;
@@ -53,8 +62,19 @@ internal sealed class RankedCollections
     /// <summary>The memory for each of these: short stretches, copies of names, and the log of a count.</summary>
     public long BytesMax { get; set => field = Math.Min(value, NameBytesMax); } = NameBytesMax;
 
-    /// <summary>A collection that could as well be walked may be counted too.</summary>
-    public bool HasRoomForSmall => _count < RememberedMax / 4;
+    /// <summary>Asks for room to count a collection that could as well be walked.</summary>
+    public bool TryAdmitSmall()
+    {
+        if (_count >= _countMaxForSmall && Interlocked.Increment(ref _walks) >= WalksPerSweep)
+        {
+            lock (_gate)
+            {
+                SweepIfDue();
+            }
+        }
+
+        return _count < _countMaxForSmall;
+    }
 
     public bool TryFind(ulong id, [NotNullWhen(true)] out ItemRanks? ranks)
     {
@@ -100,6 +120,7 @@ internal sealed class RankedCollections
     {
         if (TryFind(id, out var ranks) && !ranks.IsLost)
         {
+            ranks.NoteQuestion();
             return ranks;
         }
 
@@ -155,6 +176,7 @@ internal sealed class RankedCollections
             _isWriting = false;
             _publishedBefore = _published;
             _published = published;
+            SweepIfDue();
             foreach (var (id, kind) in _asked)
             {
                 _ = Watch(id, kind, writer: null);
@@ -201,6 +223,34 @@ internal sealed class RankedCollections
             _stretches += ranks.Stretches;
             _nameBytes += ranks.NameBytes;
         }
+    }
+
+    /// <summary>Without this, the first small collections would keep their places for ever, even after their deletion.</summary>
+    private void SweepIfDue()
+    {
+        // A command of the batch may have paid for any collection.
+        if (_isWriting || _walks < WalksPerSweep)
+        {
+            return;
+        }
+
+        var large = 0;
+        foreach (var (id, ranks) in _byCollection)
+        {
+            var isIdle = ranks.TakeIdleness();
+            if (ranks.Stretches > ItemRanks.ItemsMin / ItemRanks.FineStretchItems)
+            {
+                large++;
+            }
+            else if (isIdle)
+            {
+                _ = _byCollection.TryRemove(id, out _);
+            }
+        }
+
+        _walks = 0;
+        _count = _byCollection.Count;
+        _countMaxForSmall = Math.Min(large + SmallMax, RememberedMax);
     }
 
     /// <summary>The smaller collections are soon counted again.</summary>

@@ -39,7 +39,7 @@ public readonly struct ItemOrder
     public bool IsSearchFree => IsUnpriced && HasCounts;
 
     /// <summary>A question has the price of a walk, and nobody pays it. So it may use counts, and make those of a small collection.</summary>
-    public bool SkipsWalk => _count > FewItems && IsUnpriced && (HasCounts || (IsSmall && Layers.Top.Notes.Ranked.HasRoomForSmall));
+    public bool SkipsWalk => _count > FewItems && IsUnpriced && (HasCounts || (IsSmall && Layers.Top.Notes.Ranked.TryAdmitSmall()));
 
     /// <summary>A search by rank is better than a walk over so many items. A reader with time counts the collection for later ones.</summary>
     /// <param name="mayCharge">A budget may pay for the search in place of the walk. All nodes decide that alike.</param>
