@@ -39,7 +39,8 @@ internal static class Refusals
         Denial.Database when command is not WriteCommand && command.Reach.HasAllDatabases => $"No permissions to access all databases, which '{command.DisplayName}' reaches",
         Denial.Database => "No permissions to access database",
         Denial.Key => "No permissions to access a key",
-        Denial.Keyspace => $"No permissions to access the keys that '{command.DisplayName}' reaches, which acl-strict-keyspace demands",
+        Denial.Keyspace => $"No permissions to access the keys that '{command.DisplayName}' reaches, which acl-strict-keyspace demands"
+            + (command.Reach.HeardPrefixes is null ? "" : ". BCAST needs a PREFIX whose keys the user may all read"),
         _ => "No permissions to access a channel",
     };
 }

@@ -146,6 +146,11 @@ internal sealed class LogTool : IDisposable
             Note("the shards are listed one after the other, so the first line need not be the earliest. 'sort -s -k 2,2' orders the lines by time");
         }
 
+        if (_lines.Count == 0 && _query.UntilMs == long.MaxValue && newest.Exists(static history => CleanStop.TimeOf(history) is null))
+        {
+            Note("a write takes up to 10 seconds to reach the archive, so ask again if it has only just happened");
+        }
+
         if (unencrypted > 0 && store.KeyId is not null)
         {
             Note("WARNING: some segments are not encrypted, so --backup-key-file cannot show that they are authentic");
