@@ -79,8 +79,8 @@ internal sealed class PrefixClients
     {
         public HashSet<TrackingClient> Clients { get; } = [];
 
-        /// <summary>A key stands here once for each write.</summary>
-        public List<ChangedKey> Changed { get; } = [];
+        /// <summary>The writes since the last release. A key stands here once for each of its writes.</summary>
+        public List<ChangedKey> Changed { get; private set; } = [];
 
         public void Release(Action<TrackingClient, byte[], bool> tell)
         {
@@ -90,17 +90,20 @@ internal sealed class PrefixClients
             {
                 var hasWritten = writers.Contains(client);
                 var skipsOwn = hasWritten && client.Options is { } options && options.Has(TrackingModes.NoLoop);
-                var heard = skipsOwn || !client.HearsAllDatabases
-                    ? Changed.FindAll(change => !(skipsOwn && change.Writer == client) && client.MayHear(change.Database, change.Key))
-                    : Changed;
+                var heard = skipsOwn || !client.HearsAllDatabases ? FindHeard(client, skipsOwn) : Changed;
                 if (heard.Count > 0)
                 {
-                    tell(client, heard.Count == Changed.Count ? all ??= MessageOf(heard) : MessageOf(heard), hasWritten && !skipsOwn);
+                    var message = heard.Count < Changed.Count ? MessageOf(heard) : all ??= MessageOf(Changed);
+                    tell(client, message, hasWritten && !skipsOwn);
                 }
             }
 
-            Changed.Clear();
+            // A cleared list would keep the memory of its largest batch, for each prefix.
+            Changed = [];
         }
+
+        private List<ChangedKey> FindHeard(TrackingClient client, bool skipsOwn) =>
+            Changed.FindAll(change => !(skipsOwn && change.Writer == client) && client.MayHear(change.Database, change.Key));
 
         private static byte[] MessageOf(List<ChangedKey> changes) =>
             CommandArgs.Encode([.. new SortedSet<byte[]>(changes.Select(static change => change.Key), KeyComparer.Instance)]);
