@@ -62,29 +62,32 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
 
     /// <summary>A walk over 4,000 members would take thirteen times as long as one over 300.</summary>
     [Theory]
-    [InlineData("ZCOUNT", "-inf +inf")]
+    [InlineData("ZCOUNT", "0 0")]
     [InlineData("ZLEXCOUNT", "- +")]
     public void AWideCountInAMiddleSortedSetWalksNoRange(string command, string range)
     {
         using var client = _node.Connect();
-        var costs = Array.ConvertAll([300, 4000], members =>
+        Dictionary<int, List<double>> costs = new() { [300] = [], [4000] = [] };
+        foreach (var members in costs.Keys)
         {
-            var key = $"{command}{members}";
-            _ = client.Ask(Lines($"ZADD {key} {string.Join(' ', Enumerable.Range(0, members).Select(static i => $"0 member{i}"))}", times: 1));
-            var rounds = new List<double>();
-            for (var round = 1; round <= Rounds; round++)
+            _ = client.Ask(Encode($"ZADD {command}{members} {string.Join(' ', Enumerable.Range(0, members).Select(static i => $"0 member{i}"))}"));
+        }
+
+        // The sizes take turns, so that both meet equally warm code.
+        for (var round = 1; round <= Rounds; round++)
+        {
+            foreach (var (members, rounds) in costs)
             {
                 // The counts must follow the writes.
-                _ = client.Ask("ZADD", key, "0", $"new{round}");
-                Assert.Equal($":{members + round}\r\n", client.Ask(Lines($"{command} {key} {range}", times: 1)));
-                rounds.Add(Cost(client, Lines($"{command} {key} {range}", Calls)));
+                var count = Encode($"{command} {command}{members} {range}");
+                _ = client.Ask("ZADD", $"{command}{members}", "0", $"new{round}");
+                Assert.Equal($":{members + round}\r\n", client.Ask(count));
+                rounds.Add(Cost(client, [.. Enumerable.Repeat(count, Calls)]));
             }
+        }
 
-            return Median(rounds);
-        });
-        Assert.True(costs[1] <= 5 * costs[0], $"{costs[1]} ms, and {costs[0]} ms for 300 members");
-
-        static byte[][] Lines(string line, int times) => [.. Enumerable.Repeat(Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]).Raw, times)];
+        var (cost, costOfMany) = (Median(costs[300]), Median(costs[4000]));
+        Assert.True(costOfMany <= 5 * cost, $"{costOfMany} ms, and {cost} ms for 300 members");
     }
 
     /// <summary>Whatever is not done in pieces, or on a thread of its own, lets the other client have one turn at most.</summary>
@@ -153,13 +156,15 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
             var number = (round * Calls) + i + 1;
             var line = commands.Replace("{key}", key, StringComparison.Ordinal).Replace("{old}", $"{random.Next(1, members)}", StringComparison.Ordinal)
                 .Replace("{new}", $"{100_000_000 + number}", StringComparison.Ordinal).Replace("{next}", $"{number}", StringComparison.Ordinal);
-            raw.AddRange(line.Split("; ").Select(static command => Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw));
+            raw.AddRange(line.Split("; ").Select(Encode));
         }
 
         return [.. raw];
     }
 
-    private static Task<string> BeginAsync(LoneNode.LoneClient client, string command) => client.Begin(Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw);
+    private static Task<string> BeginAsync(LoneNode.LoneClient client, string command) => client.Begin(Encode(command));
+
+    private static byte[] Encode(string command) => Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw;
 
     /// <summary>Both clients run on the node's own thread, so that their turns do not wait for a CPU while the read has one.</summary>
     private int ServedDuring(string command)
