@@ -54,7 +54,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         }
     }
 
-    /// <summary>Warns of a time that is too early.</summary>
+    /// <summary>Prints what the later writes mean for the restore, and refuses a time that is too early.</summary>
     /// <param name="databases">The databases in which the restored state has chosen keys.</param>
     /// <exception cref="MomentNotFoundException">A real run would put back older values, which a second run then keeps.</exception>
     /// <returns>Null: the archive has no later deletion of these keys.</returns>

@@ -92,7 +92,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
     /// <summary>The log has all changes since this moment.</summary>
     public bool Reaches(ulong sequence) => !IsLost && sequence >= _forgotten;
 
-    /// <summary>It is a hint, and takes no lock. Readers of a busy collection write nothing.</summary>
+    /// <summary>Marks the collection as in use, so that the next sweep keeps its counts. It takes no lock, and writes only once between two sweeps.</summary>
     public void NoteQuestion()
     {
         if (_isIdle)

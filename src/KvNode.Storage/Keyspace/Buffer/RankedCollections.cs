@@ -17,11 +17,11 @@ internal sealed class RankedCollections
     /// <summary>So many are remembered. Together they keep as many changes as <see cref="CollectionsMax"/> would.</summary>
     public const int RememberedMax = 1024;
 
-    /// <summary>So many of them may be small enough for a walk.</summary>
+    /// <summary>The most remembered collections that are small enough for a walk.</summary>
     public const int SmallMax = RememberedMax / 4;
 
-    /// <summary>After so many refusals of a small collection, those that nobody has asked for since the last such moment are forgotten.
-    /// It is far more than <see cref="SmallMax"/>, so that new counts stay cheap beside the walks if all collections are asked for in turn.</summary>
+    /// <summary>The refusals of small collections between two sweeps. This number is far above <see cref="SmallMax"/>,
+    /// so that new counts cost little beside the walks if clients ask for many collections in turn.</summary>
     public const int WalksPerSweep = 4096;
 
     /// <summary>The most memory for copies of names.</summary>
@@ -225,7 +225,7 @@ internal sealed class RankedCollections
         }
     }
 
-    /// <summary>Without this, the first small collections would keep their places for ever, even after their deletion.</summary>
+    /// <summary>Forgets the small collections that nobody has asked for since the last sweep. They would otherwise keep their places even after their deletion.</summary>
     private void SweepIfDue()
     {
         // A command of the batch may have paid for any collection.
