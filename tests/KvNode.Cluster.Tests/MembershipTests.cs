@@ -41,6 +41,20 @@ public sealed class MembershipTests
         });
     }
 
+    /// <summary>Each of these changes meets the others, and the leader's own promotions.</summary>
+    [Fact]
+    public async Task ChangesThatAreAskedForAtOnceWaitForEachOther()
+    {
+        using var cluster = Harness.Cluster.Start(1);
+        var leader = cluster.WaitForLeader();
+        ClusterNode[] nodes = [cluster.Join(), cluster.Join(), cluster.Join(), cluster.Join()];
+        cluster.WaitForVoters(5);
+        var replies = await Task.WhenAll(nodes.Select(node => Task.Factory.StartNew(
+            () => Harness.Cluster.Ask(leader, "RAFT", "SERVER", "DEMOTE", node.Advertised).ToString(), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
+        Assert.All(replies, static reply => Assert.Equal("+OK", reply));
+        cluster.WaitForVoters(1);
+    }
+
     [Fact]
     public void NodeThatHasBegunAnEmptyClusterOfItsOwnJoinsAnother()
     {

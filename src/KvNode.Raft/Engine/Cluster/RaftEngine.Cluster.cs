@@ -371,7 +371,7 @@ public sealed partial class RaftEngine
     {
         var change = new ConfigurationChange(ChangeTransition.Auto, parts);
         // Another change, or a promotion, may be under way: that is over soon.
-        _ = await WhenAsync(core => core.MayChange || core.Role != CoreRole.Leader ? "" : null, InviteTimeout);
+        var wasFree = await WhenAsync(static core => IsFree(core) ? "" : null, InviteTimeout) is not null;
         Func<RaftCore, string?> refusal = static _ => null;
         if (parts[0].Kind != MembershipChangeKind.AddLearner)
         {
@@ -380,20 +380,32 @@ public sealed partial class RaftEngine
             refusal = core => RefusalOfHost(core, parts) ?? Danger(core, change, question);
         }
 
-        // One turn decides and proposes, so that no other change comes between.
+        // The leader begins changes by itself, and other callers wait too. So one of these may have come first again.
         var done = new TaskCompletionSource<AdminOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-        _core!.Post(core =>
+        if (!wasFree || await WhenAsync(core => IsFree(core) ? Decide(core) : null, InviteTimeout) is null)
+        {
+            _ = await OnRaftAsync(Decide);
+        }
+
+        var outcome = await done.Task.WaitAsync(_end);
+        return new AskAnswer(outcome.Ok ? AskReply.Done : AskReply.Refused, outcome.Detail);
+
+        static bool IsFree(RaftCore core) => core.MayChange || core.Role != CoreRole.Leader;
+
+        // One turn decides and proposes, so that no other change comes between.
+        string Decide(RaftCore core)
         {
             if (refusal(core) is { } reason)
             {
                 done.SetResult(new AdminOutcome(false, reason));
-                return;
+            }
+            else
+            {
+                _driver!.Change(change, done);
             }
 
-            _driver!.Change(change, done);
-        });
-        var outcome = await done.Task.WaitAsync(_end);
-        return new AskAnswer(outcome.Ok ? AskReply.Done : AskReply.Refused, outcome.Detail);
+            return "";
+        }
     }
 
     /// <summary>The host may need a voter that would leave. A change of two parts is exempt, because it brings a successor.</summary>
