@@ -30,7 +30,7 @@ public sealed partial class LayoutTests
         [(Raft, "RaftCore")] = 3030,
 
         // It implements all of IConsensusEngine, and most members need its threads, its mailbox and the parts that exist only after its start.
-        [(Raft, "RaftEngine")] = 1705,
+        [(Raft, "RaftEngine")] = 1694,
     };
 
     public static TheoryData<string> Projects => [.. Layers.Keys];

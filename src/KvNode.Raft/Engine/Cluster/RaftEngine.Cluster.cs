@@ -275,7 +275,7 @@ public sealed partial class RaftEngine
     {
         var question = await OnRaftAsync(core => core.AskPeers());
         var answered = await WhenAsync(
-            core => core.Role != CoreRole.Leader || HasAnswered(core, node, question) ? "" : null, AnswerTimeout);
+            core => core.Role != CoreRole.Leader || RollCall.HasAnswered(core, node, question) ? "" : null, AnswerTimeout);
         // Not leading any more: nothing was done, and another leader is asked.
         return answered is null ? AskAnswer.Refused($"the node does not answer: it cannot {role}")
             : await OnRaftAsync(static core => core.Role) != CoreRole.Leader ? new AskAnswer(AskReply.AskLeader, "")
@@ -284,9 +284,6 @@ public sealed partial class RaftEngine
 
     /// <summary>A slow way, or a slow disk before the answer, is no death.</summary>
     private TimeSpan AnswerTimeout => _options.ElectionTimeout > AnswerTimeoutMin ? _options.ElectionTimeout : AnswerTimeoutMin;
-
-    private static bool HasAnswered(RaftCore core, ulong node, ulong question) =>
-        node == core.NodeId || core.Peers.Any(peer => peer.Id == node && peer.EchoedRound >= question);
 
     private async Task<AskAnswer> ReplaceAsync(string member, string address)
     {
@@ -376,8 +373,8 @@ public sealed partial class RaftEngine
         if (parts[0].Kind != MembershipChangeKind.AddLearner)
         {
             var question = await OnRaftAsync(core => core.AskPeers());
-            _ = await WhenAsync(core => RefusalOfHost(core, parts) ?? (Danger(core, change, question) is null ? "" : null), AnswerTimeout);
-            refusal = core => RefusalOfHost(core, parts) ?? Danger(core, change, question);
+            _ = await WhenAsync(core => RefusalOfHost(core, parts) ?? (RollCall.Danger(core, change, question) is null ? "" : null), AnswerTimeout);
+            refusal = core => RefusalOfHost(core, parts) ?? RollCall.Danger(core, change, question);
         }
 
         // The leader begins changes by itself, and other callers wait too. So one of these may have come first again.
@@ -413,24 +410,4 @@ public sealed partial class RaftEngine
         parts is [{ Kind: MembershipChangeKind.Demote or MembershipChangeKind.Remove } only] && core.Membership.IsVoter(only.NodeId)
             ? _machine!.RefusalOfVoters(core.Membership.Voters.Count - 1)
             : null;
-
-    private static string? Danger(RaftCore core, ConfigurationChange change, ulong question)
-    {
-        var after = core.Membership.TryApply(change, out var refusal);
-        if (after is null || core.Role != CoreRole.Leader)
-        {
-            // Said by the core itself, if it is still so then.
-            return after is null && core.MayChange ? refusal : null;
-        }
-
-        var heard = 0;
-        foreach (var voter in after.Voters)
-        {
-            heard += HasAnswered(core, voter, question) ? 1 : 0;
-        }
-
-        return heard > after.Voters.Count / 2
-            ? null
-            : $"of the {after.Voters.Count} voters there would be only {heard} answer: the cluster could not go on";
-    }
 }
