@@ -60,8 +60,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     public void Begin(long expected, LaterChanges? later) => (_expected, _later) = (expected, later);
 
     /// <summary>A client's later deletion is a newer write too, so only <c>--replace</c> undoes it.</summary>
-    public bool StaysAway(int database, ReadOnlySpan<byte> key) =>
-        !order.Replaces && _later is { Keys.Count: > 0 } && _later.Keys.GetValueOrDefault((database, Encoding.Latin1.GetString(key)));
+    public bool StaysAway(int database, ReadOnlySpan<byte> key) => !order.Replaces && _later?.IsSuperseded(database, key) == true;
 
     /// <param name="outcome">For a key that <see cref="StaysAway"/>, <see cref="KeyOutcome.Written"/> only says that it is missing.</param>
     /// <param name="reason">The target's error.</param>
@@ -75,7 +74,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
 
         var comesBack = outcome == KeyOutcome.Written || (outcome == KeyOutcome.Existing && order.Replaces);
-        var isChanged = comesBack && _later is { Keys.Count: > 0 } && _later.Keys.ContainsKey((database, Encoding.Latin1.GetString(key)));
+        var isChanged = comesBack && _later?.IsSuperseded(database, key) is not null;
         if (isChanged && ++_changed <= TransferLimits.PutBackShownKeysMax)
         {
             _changedExamples.Add(Describe(database, key));

@@ -204,6 +204,74 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         string PutBack(int exitCode, params string[] flags) => _rig.Run(exitCode, _rig.Archive, source.Port, ["--only", "shop:", "--except", "shop:tmp:", .. flags]);
     }
 
+    /// <summary>The tool starts before the archive has any of the later writes.</summary>
+    [Theory]
+    [InlineData("PDEL shop:*")]
+    [InlineData("EVAL return(redis.call('PDEL','shop:*')) 0")]
+    public void EachKindOfLaterDeletionStays(string accident)
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("MSET shop:del 1 shop:declared 1 shop:undeclared 1 shop:expired 1 shop:ada:1 1 shop:ada:2 1 shop:x:tmp 1 shop:read 1 shop:unmet 1 shop:plain 1", "+OK");
+        var time = PutBackRig.Now(client);
+        client.Expect(accident, ":10");
+        PutBackRig.AwaitArchive(client);
+
+        // The second PDEL of all keys is no newer write, and neither is a script that only reads its key.
+        client.Expect("PDEL shop:*; DEL shop:del; EXPIRE shop:expired 0; PDEL shop:ada:*; PDEL shop:*:tmp; SET victim shop:undeclared", ":0 :0 :0 :0 :0 +OK");
+        client.Expect("EVAL return(redis.call('DEL',KEYS[1],redis.call('GET','victim'))) 1 shop:declared; EVAL return(redis.call('GET',KEYS[1])) 1 shop:read", ":0 nil");
+        client.Expect("EVAL return(redis.call('EXISTS','victim')==1)or(redis.call('DEL',KEYS[1])) 1 shop:unmet", ":1");
+        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        Assert.Contains("3 keys were put back, 0 exist and stay, 0 have expired, 7 stay deleted.", output, StringComparison.Ordinal);
+        Assert.DoesNotContain("knows no deletion", output, StringComparison.Ordinal);
+        client.Expect("KEYS shop:*", "['shop:plain', 'shop:read', 'shop:unmet']");
+
+        _ = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:ada:", "--to-time", time);
+        client.Expect("KEYS shop:ada:*", "['shop:ada:1', 'shop:ada:2']");
+    }
+
+    [Fact]
+    public void AnArchiveThatNobodyWritesIsUsedUpToItsEnd()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("MSET shop:a 1 shop:b 1", "+OK");
+        var time = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*; DEL shop:a", ":2 :0");
+        PutBackRig.AwaitArchive(client);
+        source.Kill9();
+        Assert.Matches("WARNING: .* may lack writes after .* knows no deletion", _rig.Run(0, _rig.Archive, Port, "--only", "shop:", "--to-time", time));
+        _client.Expect("KEYS shop:*", "['shop:b']");
+    }
+
+    [Fact]
+    public void AShardThatCameAfterTheDeletionHasLaterDeletionsToo()
+    {
+        string[] flags = ["--cluster-mode", "--backup-to", _rig.Archive];
+        using var first = NodeProcess.Start(_rig.Folder.Sub("first"), flags);
+        using var client = first.Connect();
+        client.Expect("MSET shop:{a}del 1 shop:{a}script 1 shop:{a}tmp:1 1 shop:{a}plain 1", "+OK");
+        PutBackRig.AwaitArchive(client);
+        var time = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*", ":4");
+        var wipedMs = long.Parse(PutBackRig.Now(client), CultureInfo.InvariantCulture);
+
+        using var second = NodeProcess.Start(_rig.Folder.Sub("second"), [.. flags, "--meet", "wait"]);
+        using var other = second.Connect();
+        other.Until($"CLUSTER MEET 127.0.0.1 {first.Port}", "+OK");
+        var slot = client.Call("CLUSTER", "KEYSLOT", "a").Integer;
+        client.Until($"CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {other.Call("CLUSTER", "MYID").Text}", "+OK");
+        other.Until("EXISTS shop:{a}del", ":0");
+        PutBackRig.AwaitArchive(client, other);
+        RedisServers.Until(() => Directory.GetFiles(_rig.Archive, "shard", SearchOption.AllDirectories).Length == 2);
+
+        // The clocks of shards may differ, so only a deletion that is clearly later counts as such.
+        RedisServers.Until(() => long.Parse(PutBackRig.Now(other), CultureInfo.InvariantCulture) > wipedMs + 2000);
+        other.Expect("DEL shop:{a}del; EVAL return(redis.call('DEL',KEYS[1])) 1 shop:{a}script; PDEL shop:{a}tmp:*", ":0 :0 :0");
+        _ = _rig.Run(0, _rig.Archive, first.Port, "--only", "shop:", "--to-time", time);
+        other.Expect("KEYS shop:*", "['shop:{a}plain']");
+    }
+
     [Fact]
     public void DirectoriesOfOthersStay()
     {

@@ -5,6 +5,7 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Features;
@@ -133,6 +134,9 @@ internal sealed class ClusterState
 
     /// <summary>Hears of each PDEL and flush. Only a restore listens.</summary>
     public Action<Wipe>? Wiping { get; set; }
+
+    /// <summary>Hears of each write that a script calls, with its database. Only a restore listens.</summary>
+    public Action<int, CommandSpec, CommandArgs>? ScriptWriting { get; set; }
 
     /// <summary>Hears the name of a key that <c>ts-compaction-policy</c> could not create, because it exists. Apply thread.</summary>
     public Action<byte[]>? PolicyRuleSkipped { get; set; }

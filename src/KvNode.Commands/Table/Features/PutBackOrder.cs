@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
@@ -33,8 +34,9 @@ internal interface IPastState
 
     /// <summary>Reads the archive's log after this state, and refuses a state that lacks writes which a later deletion has removed.</summary>
     /// <param name="databases">The databases in which this state has chosen keys.</param>
+    /// <param name="startMs">The tool began at this time. It must know each write that was acknowledged before.</param>
     /// <returns>Null: no later deletion of these keys is known.</returns>
-    LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases);
+    LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases, long startMs);
 
     /// <returns>Takes the number of keys that are done.</returns>
     Action<long> BeginProgress(string step, long keys);
@@ -44,9 +46,10 @@ internal interface IPastState
 /// <param name="Deletion">The wipe, for people.</param>
 /// <param name="Keys">A name has one character for each byte. True: the wipe took the key, and a client has deleted or replaced it since.
 /// So its old value would be gone without the wipe too.</param>
-internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), bool> Keys);
-
-/// <summary>A command that deletes keys without naming them: PDEL, FLUSHDB or FLUSHALL.</summary>
-/// <param name="Pattern">Null: all keys.</param>
-/// <param name="WallMs">The time of its log entry.</param>
-internal sealed record Wipe(string Command, int Database, byte[]? Pattern, long WallMs);
+/// <param name="Wipes">The later wipes of a part of these keys, such as the sessions of one user.</param>
+internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), bool> Keys, WipeSet Wipes)
+{
+    /// <returns>As a value of <see cref="Keys"/>; null: no client has touched the key.</returns>
+    public bool? IsSuperseded(int database, ReadOnlySpan<byte> key) =>
+        Wipes.Deletes(database, key) ? true : Keys.Count > 0 && Keys.TryGetValue((database, Encoding.Latin1.GetString(key)), out var isSuperseded) ? isSuperseded : null;
+}

@@ -2,13 +2,11 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 using KvNode.Archive;
-using KvNode.Archive.Reading;
-using KvNode.Archive.Stores;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
-using KvNode.Raft.Engine;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tools;
@@ -16,12 +14,9 @@ namespace KvNode.Server.Tools;
 /// <summary>Finds what clients have done to the chosen keys after the restored state, up to the end of the archive.</summary>
 /// <remarks>The first PDEL or flush of these keys is probably the one that the operator wants to undo. Writes before it are lost if the chosen time is too early.
 /// A write after it may have deleted a key on purpose, which must then stay away. The log holds commands and not their effects,
-/// so a failed write counts too, and a script counts only for the keys that it declares.</remarks>
+/// so a failed write counts too.</remarks>
 internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, TextWriter output)
 {
-    // Stands for the database of a FLUSHALL.
-    private const int AllDatabases = -1;
-
     // The memory that a key takes in a set, beside its name.
     private const int KeyOverheadBytes = 64;
 
@@ -30,27 +25,40 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     private readonly List<ShardLog> _shards = [];
     private readonly Dictionary<int, Wipe> _lastWipes = [];
     private readonly Dictionary<(int Database, string Key), bool> _changed = [];
+    private readonly List<string> _blindSpots = [];
+
+    // The wipes that clients have sent to any shard. A slot may move on to a shard whose own log lacks them.
+    private readonly WipeSet _sentWipes = new();
+
+    // The later wipes of a part of the keys, which the restore does not undo.
+    private readonly WipeSet _keptWipes = new();
     private long _changedBytes;
 
-    /// <summary>Reads one shard's log. The restore does not need these entries, so an entry that cannot be read is only a warning.</summary>
-    public void Read(IObjectStore store, History history, ulong restoredIndex)
+    /// <param name="startMs">Each write that was acknowledged before this time should count.</param>
+    public void Read(List<LaterLog> logs, long startMs)
     {
-        var shard = new ShardLog();
-        _shards.Add(shard);
-        var (commands, browser) = (new LoggedCommands(CommandTable.Default), new LogBrowser());
-        var progress = new RestoreProgress(output, "reading the later log", (long)(history.Last - restoredIndex), "entries");
-        LoggedCommands.Visitor visit = (_, database, row, args) => Take(shard, database, row, args, history.Clock.WallOf(browser.ClockMs));
-        try
+        HashSet<LaterLog> withScripts = [];
+        logs.ForEach(log => TryRead(log, () =>
         {
-            foreach (var entry in new EntryWalk(store, history.Segments, restoredIndex + 1, history.Last) { NeedsAll = restoredIndex > 0 }.Run())
+            if (log.CatchUp(startMs) is { } end)
             {
-                browser.ProposalsOf(entry).ForEach(payload => commands.Read(entry.Id.Index, payload.Span, visit));
-                progress.Note((long)(entry.Id.Index - restoredIndex));
+                _blindSpots.Add(end);
             }
-        }
-        catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
+
+            log.Read((database, row, args, wallMs) =>
+            {
+                _ = row is WriteCommand { RunsScript: true } && withScripts.Add(log);
+                if (WipeOf(database, row, args, wallMs) is { } wipe && IsOfChosenKeys(wipe))
+                {
+                    _sentWipes.Add(wipe);
+                }
+            }, runsScripts: false);
+        }));
+        foreach (var log in logs)
         {
-            output.WriteLine($"WARNING: the later log of {history.Id} cannot be read to its end, so this report may lack later writes: {e.Message}");
+            var shard = new ShardLog();
+            _shards.Add(shard);
+            TryRead(log, () => log.Read((database, row, args, wallMs) => Take(shard, database, row, args, wallMs), withScripts.Contains(log)));
         }
     }
 
@@ -60,9 +68,14 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     /// <returns>Null: the archive has no later deletion of these keys.</returns>
     public LaterChanges? Report(IReadOnlySet<int> databases)
     {
+        foreach (var spot in _blindSpots.Distinct(StringComparer.Ordinal))
+        {
+            output.WriteLine($"WARNING: {spot}. The tool knows no deletion beyond that point");
+        }
+
         // A flush of another application's database is not the accident.
         var parts = _shards.SelectMany(static shard => shard.FirstWipes.Values).OrderBy(static part => part.Wipe.WallMs).ToList();
-        HashSet<int> used = [AllDatabases, .. databases, .. parts.Where(static part => part.Before.Count > 0).Select(static part => part.Wipe.Database)];
+        HashSet<int> used = [Wipe.AllDatabases, .. databases, .. parts.Where(static part => part.Before.Count > 0).Select(static part => part.Wipe.Database)];
         _ = parts.RemoveAll(part => !used.Contains(part.Wipe.Database));
         if (parts is not [var (first, _), ..])
         {
@@ -96,17 +109,33 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             output.WriteLine($"WARNING: clients have written too many keys after {RecentWipes.NameOf(first)}, so this report knows only {_changed.Count} of them");
         }
 
-        return new LaterChanges(RecentWipes.NameOf(first), _changed);
+        return new LaterChanges(RecentWipes.NameOf(first), _changed, _keptWipes);
     }
 
-    /// <summary>The command ends any value that its keys have, whatever that is.</summary>
-    private static bool DropsOldValue(CommandSpec row, CommandArgs args)
+    /// <returns>Null: it is another command.</returns>
+    private static Wipe? WipeOf(int database, CommandSpec row, CommandArgs args, long wallMs) => row.Name switch
     {
-        if (row.Name != "SET")
-        {
-            return row.Name is "DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET";
-        }
+        "PDEL" => new Wipe(row.Name, database, args[1].ToArray(), wallMs),
+        "FLUSHDB" => new Wipe(row.Name, database, Pattern: null, wallMs),
+        "FLUSHALL" => new Wipe(row.Name, Wipe.AllDatabases, Pattern: null, wallMs),
+        _ => null,
+    };
 
+    /// <summary>The command ends any value that its keys have, whatever that is.</summary>
+    private static bool DropsOldValue(CommandSpec row, CommandArgs args, long wallMs) => row.Name switch
+    {
+        "DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET" => true,
+        "SET" => HasNoCondition(args),
+        "EXPIRE" or "PEXPIRE" => ExpiresUpTo(args, 0),
+        "EXPIREAT" => ExpiresUpTo(args, wallMs / 1000),
+        "PEXPIREAT" => ExpiresUpTo(args, wallMs),
+        _ => false,
+    };
+
+    private static bool ExpiresUpTo(CommandArgs args, long now) => args.Count == 3 && long.TryParse(args[2], CultureInfo.InvariantCulture, out var time) && time <= now;
+
+    private static bool HasNoCondition(CommandArgs args)
+    {
         // A condition might have kept the old value.
         for (var at = 3; at < args.Count; at++)
         {
@@ -119,15 +148,32 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         return true;
     }
 
+    /// <summary>The restore does not need the later entries, so one that cannot be read does not stop it.</summary>
+    private void TryRead(LaterLog log, Action read)
+    {
+        try
+        {
+            read();
+        }
+        catch (Exception e) when (e is (IOException and not CannotCreateException) or InvalidDataException or UnauthorizedAccessException)
+        {
+            _blindSpots.Add($"the later log of {log.Id} cannot be read to its end: {e.Message.TrimEnd('.')}");
+        }
+    }
+
+    private bool IsOfChosenKeys(Wipe wipe) => _recent.IsAbout(wipe) && !Array.Exists(_excepted, prefix => RecentWipes.PrefixOf(wipe).AsSpan().StartsWith(prefix));
+
+    /// <summary>All chosen keys begin with this prefix.</summary>
+    private bool HasAllChosen(byte[] start) => order.Rules.Only.All(prefix => Encoding.UTF8.GetBytes(prefix).AsSpan().StartsWith(start));
+
     /// <summary>The later deletion reaches chosen keys that the earlier one has left.</summary>
-    private bool IsWider(byte[] later, byte[] earlier) => earlier.Length > later.Length && earlier.AsSpan().StartsWith(later)
-        && !order.Rules.Only.All(prefix => Encoding.UTF8.GetBytes(prefix).AsSpan().StartsWith(earlier));
+    private bool IsWider(byte[] later, byte[] earlier) => earlier.Length > later.Length && earlier.AsSpan().StartsWith(later) && !HasAllChosen(earlier);
 
     private void Take(ShardLog shard, int database, CommandSpec row, CommandArgs args, long wallMs)
     {
-        if (row.Name is "PDEL" or "FLUSHDB" or "FLUSHALL")
+        if (WipeOf(database, row, args, wallMs) is { } wipe)
         {
-            TakeWipe(shard, new Wipe(row.Name, row.Name == "FLUSHALL" ? AllDatabases : database, row.Name == "PDEL" ? args[1].ToArray() : null, wallMs));
+            TakeWipe(shard, wipe);
             return;
         }
 
@@ -136,17 +182,18 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             return;
         }
 
-        var isAfterWipe = shard.FirstWipes.ContainsKey(database) || shard.FirstWipes.ContainsKey(AllDatabases);
+        var isAfterWipe = shard.FirstWipes.ContainsKey(database) || shard.FirstWipes.ContainsKey(Wipe.AllDatabases);
         var hasChosenKey = false;
         foreach (var at in new KeyPositions(row, args))
         {
             if (isChosen(args[at]))
             {
                 hasChosenKey = true;
-                if (isAfterWipe && _changedBytes <= Limits.LaterKeysBytesMax)
+                var isWiped = shard.Wiped.Deletes(database, args[at]) || _sentWipes.Deletes(database, args[at], wallMs - Limits.WipeSpanMilliseconds);
+                if ((isAfterWipe || isWiped) && _changedBytes <= Limits.LaterKeysBytesMax)
                 {
                     ref var isSuperseded = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
-                    isSuperseded |= DropsOldValue(row, args) && shard.HasWiped(database, args[at]);
+                    isSuperseded |= isWiped && DropsOldValue(row, args, wallMs);
                     _changedBytes += isKnown ? 0 : KeyOverheadBytes + (sizeof(char) * args[at].Length);
                 }
             }
@@ -160,18 +207,27 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
     private void TakeWipe(ShardLog shard, Wipe wipe)
     {
-        if (!_recent.IsAbout(wipe) || Array.Exists(_excepted, prefix => RecentWipes.PrefixOf(wipe).AsSpan().StartsWith(prefix)))
+        if (!IsOfChosenKeys(wipe))
         {
             return;
         }
 
-        var before = shard.Writes.Where(pair => wipe.Database == AllDatabases || wipe.Database == pair.Key).Select(static pair => pair.Value).Aggregate(Writes.None, Writes.Sum);
+        // A deletion of a part of the lost keys is a newer write. One of all chosen keys repeats the accident, or clears the way for the restore.
+        var isOfAll = new KeyMatcher(wipe.Pattern ?? "*"u8).IsPrefix && HasAllChosen(RecentWipes.PrefixOf(wipe));
+        if (!isOfAll && (shard.Wiped.Exceeds(wipe) || _sentWipes.Exceeds(wipe, wipe.WallMs - Limits.WipeSpanMilliseconds)))
+        {
+            _keptWipes.Add(wipe);
+            return;
+        }
+
+        shard.Wiped.Add(wipe);
+        var before = shard.Writes.Where(pair => wipe.Database == Wipe.AllDatabases || wipe.Database == pair.Key)
+            .Select(static pair => pair.Value).Aggregate(Writes.None, Writes.Sum);
 
         // A routine PDEL of a few of the keys must not pass for the accident, if one of all these and more follows.
         if (!shard.FirstWipes.TryGetValue(wipe.Database, out var known) || IsWider(RecentWipes.PrefixOf(wipe), RecentWipes.PrefixOf(known.Wipe)))
         {
             shard.FirstWipes[wipe.Database] = (wipe, before);
-            shard.Wiped.Add((wipe.Database, new KeyMatcher(wipe.Pattern ?? "*"u8)));
         }
 
         if (!_lastWipes.TryGetValue(wipe.Database, out var last) || last.WallMs < wipe.WallMs)
@@ -195,20 +251,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
         public Dictionary<int, (Wipe Wipe, Writes Before)> FirstWipes { get; } = [];
 
-        /// <summary>The keys of <see cref="FirstWipes"/>.</summary>
-        public List<(int Database, KeyMatcher Keys)> Wiped { get; } = [];
-
-        public bool HasWiped(int database, ReadOnlySpan<byte> key)
-        {
-            foreach (var (wiped, keys) in Wiped)
-            {
-                if ((wiped == database || wiped == AllDatabases) && keys.Matches(key))
-                {
-                    return true;
-                }
-            }
-
-            return false;
-        }
+        /// <summary>The wipes that the restore undoes.</summary>
+        public WipeSet Wiped { get; } = new();
     }
 }

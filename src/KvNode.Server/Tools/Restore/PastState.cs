@@ -19,8 +19,9 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     private readonly List<IDisposable> _owned = [];
 
     // The log of each part has its later entries. A backup file has none.
-    private readonly List<(IObjectStore Store, History History, ulong RestoredIndex)> _logs = [];
+    private readonly List<LaterLog> _logs = [];
     private ScratchDirectory? _scratch;
+    private IObjectStore? _archive;
 
     public void Build(Action interrupted)
     {
@@ -52,10 +53,10 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         }
     }
 
-    public LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases)
+    public LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases, long startMs)
     {
         var later = new LaterWrites(order, isChosen, output);
-        _logs.ForEach(log => later.Read(log.Store, log.History, log.RestoredIndex));
+        later.Read([.. _logs, .. LogsOfAddedShards()], startMs);
         return later.Report(databases);
     }
 
@@ -79,7 +80,57 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     private void RequireRoom(List<RestorePlan> plans) => _scratch!.RequireRoom(plans.Sum(static plan =>
         plan.Backup.StateBytes + Math.Min(plan.LogBytes, Math.Max(plan.Backup.StateBytes, Limits.ScratchLogBytesMax))));
 
-    /// <returns>False: the source is no archive of shards, the flags name one shard, or the cluster was standalone at that time.</returns>
+    /// <param name="directory">It has the state after the index.</param>
+    private void AddLog(History history, ulong restoredIndex, string directory)
+    {
+        _archive = history.Store;
+        _logs.Add(new LaterLog(history, restoredIndex, OpenCopy, output));
+
+        RestoredState OpenCopy()
+        {
+            var files = new DirectoryInfo(Store.FolderIn(directory)).GetFiles();
+            var copy = PrepareCopy(files.Sum(static file => file.Length));
+            var folder = Directory.CreateDirectory(Store.FolderIn(copy.DataDirectory)).FullName;
+            Array.ForEach(files, file => file.CopyTo(Path.Combine(folder, file.Name)));
+            return new RestoredState(options, copy, backup: null, output);
+        }
+    }
+
+    /// <summary>Slots of the chosen keys may have moved to a shard that has no part in this state. Its log counts from its first backup on.</summary>
+    private List<LaterLog> LogsOfAddedShards()
+    {
+        if (_archive is null || options.IsOfOneShard)
+        {
+            return [];
+        }
+
+        // The shards in the archive of a cluster that never became one are not its own.
+        var lines = new ShardRoster(Histories.LoadAll(_archive)).ListLines();
+        var isSharded = lines.RemoveAll(line => line.Exists(history => _logs.Exists(log => log.Id == history.Id))) > 0;
+        var added = (isSharded ? lines : [])
+            .Select(static line => line[^1])
+            .Where(history => history.Backups.Count > 0 && history.ActiveUntilMs > (options.ToTimeMs ?? 0));
+        return [.. added.Select(history => new LaterLog(history, history.Backups[0].Position.Index, () => OpenBackup(history.Backups[0]), output))];
+
+        RestoredState OpenBackup(FullBackup backup)
+        {
+            var verified = VerifiedBackup.In(_archive, backup, output);
+            return new RestoredState(options, PrepareCopy(verified.StateBytes), verified, output);
+        }
+    }
+
+    /// <summary>An empty directory for the state on which one later log runs again. The next log takes its place.</summary>
+    private RestoreTarget PrepareCopy(long bytes)
+    {
+        var directory = Path.Combine(_scratch!.Location, "later");
+        var copy = new RestoreTarget(directory, directory);
+        _owned.Add(copy);
+        copy.Begin();
+        _scratch.RequireRoom(bytes);
+        return copy;
+    }
+
+    /// <returns>False: the source is no archive of shards, the flags name one shard, or several standalone clusters have that time.</returns>
     private bool TryBuildShards(RestoreOptions inScratch)
     {
         if (!options.IsOfAllShards && (options is not { IsOfOneShard: false, BeforeEntry: null, SkippedEntry.Index: 0 } || !IsArchiveOfShards()))
@@ -93,11 +144,18 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         RequireRoom(plans);
         if (!replay.TryRun(out var problem))
         {
-            return plans.Count == 0 ? throw new MomentNotFoundException(problem) : false;
+            if (plans is not [{ History: { } only }])
+            {
+                return plans.Count == 0 ? throw new MomentNotFoundException(problem) : false;
+            }
+
+            // The cluster was standalone then, and the other histories are those of shards that came later.
+            BuildOne(inScratch with { History = $"{only.Id}" });
+            return true;
         }
 
         _parts.AddRange(replay.Shards.Select(shard => new Part(shard.Open, replay.SlotsOf(shard), shard.Table.Rule, shard.Wipes)));
-        replay.Shards.ForEach(shard => _logs.Add((replay.Store, shard.History, shard.LastIndex)));
+        replay.Shards.ForEach(shard => AddLog(shard.History, shard.LastIndex, shard.Directory));
         output.WriteLine($"read {_parts.Count} shards as they were at {(options.IsToEnd ? "their ends" : Moment.Text(replay.Histories.TimeMs))}");
         return true;
     }
@@ -163,7 +221,7 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
             _parts.Add(new Part(() => new RestoredState(source, target, backup: null, output), state.Slots, SpreadRule.Of(state.Store), state.Wipes));
             if (plan.History is { } history)
             {
-                _logs.Add((history.Store, history, plan.LastIndex));
+                AddLog(history, plan.LastIndex, directory);
             }
 
             output.WriteLine($"read the keys as they were after entry {plan.LastIndex}, {Moment.OfState(state.Store.ClockOffset.ToWall(state.Store.ClockMs))}");

@@ -75,12 +75,7 @@ internal sealed class RestoredState : IDisposable
         var progress = new RestoreProgress(_output, "replaying the log", (long)(plan.LastIndex - first), "entries");
         foreach (var entry in plan.Entries)
         {
-            if (Store.WriteRefusal is { } refusal)
-            {
-                throw new IOException(refusal);
-            }
-
-            _restore.Apply(entry);
+            Apply(entry);
             applied?.Invoke(entry);
             progress.Note((long)(entry.Id.Index - first));
         }
@@ -91,6 +86,19 @@ internal sealed class RestoredState : IDisposable
     /// <param name="stopRule">The <see cref="Executor.StopRule"/> of the entries after <paramref name="after"/>.</param>
     public void Replay(RestorePlan plan, EntryId after, Func<bool, bool> stopRule) =>
         Replay(plan, entry => _executor.StopRule = entry.Id.Index >= after.Index ? stopRule : null);
+
+    public void Apply(LoggedEntry entry)
+    {
+        if (Store.WriteRefusal is { } refusal)
+        {
+            throw new IOException(refusal);
+        }
+
+        _restore.Apply(entry);
+    }
+
+    /// <inheritdoc cref="ClusterState.ScriptWriting"/>
+    public void HearScripts(Action<int, CommandSpec, CommandArgs> write) => _executor.State.ScriptWriting = write;
 
     public void Checkpoint() => _machine.Checkpoint();
 
