@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Measures the release program, and writes docs/ratios.svg and all tables of both pages of Performance: bench/figures.sh [part...]
 #
-# It takes about an hour and a half, and needs an idle machine, root, 16 GB of memory and 65 GB of disk. The whole output of each part stays in
+# It takes about an hour and a half, and needs an idle machine, root, 16 GB of memory and 35 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. If a part fails, the others still run, but no page is written.
 # A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values etcd replicated apps wide clients failover latency disk restart types search texts compression shards front zones large
+# With names, it measures and writes only these parts: values etcd replicated apps clients failover latency disk restart types search texts compression shards front zones large wide
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   REDIS= VALKEY= KVROCKS= ETCD=    the peers; without them, micromamba installs conda-forge's
@@ -15,7 +15,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values etcd replicated apps wide clients failover latency disk restart types search texts compression shards front zones large"
+all_parts="values etcd replicated apps clients failover latency disk restart types search texts compression shards front zones large wide"
 parts=${*:-$all_parts}
 pages=(docs/performance.md docs/reference/performance.md)
 failed=''
@@ -36,8 +36,6 @@ measure_all() {
     measure etcd bench/run.sh cluster
     measure replicated BASELINE= REPS=1 bench/replicated.sh
     measure apps BASELINE= REPS=2 PERCENT=50 bench/apps.sh
-    [ -z "${WIDE:-}" ] || cp "$WIDE" "$outputs/wide.md"
-    measure wide BASELINE= VIA= bench/wide.sh
     measure clients BASELINE= bench/clients.sh
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
     measure latency SERVERS="valkey kvnode replicated cluster" KEYS=250000 RUNS=2 STEADY_SECONDS=10 bench/latency.sh steady snapshot
@@ -50,7 +48,9 @@ measure_all() {
     measure shards REPS=1 bench/shards.sh move
     measure front bench/front.sh
     measure zones BASELINE= bench/zones.sh trips bytes
-    measure large ZIPF_SECONDS=40 bench/large.sh get mget append zipf
+    measure large KEYS=10000000 MEMORY_MB=1000 ZIPF_SECONDS=40 bench/large.sh get mget append zipf
+    [ -z "${WIDE:-}" ] || cp "$WIDE" "$outputs/wide.md"
+    measure wide BASELINE= VIA= REPS=3 CPU_SECONDS=0.5 bench/wide.sh
 }
 
 # table part number [columns [pattern]]: one table of a part's output, without the rows that match the pattern. Columns count from 1.
