@@ -119,7 +119,7 @@ public sealed partial class ReadmeTests
     public void HeadlineFiguresAreRoundedCellsOfThePerformancePage()
     {
         var sections = Markdown.Sections(SourceTree.Read(Performance));
-        var headlines = Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["kvnode"].First());
+        var headlines = Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["kvnode"].Single());
         Assert.Equal(4, headlines.Count);
         Assert.Contains("#compared-with-etcd", headlines[0][0], StringComparison.Ordinal);
         foreach (var headline in headlines)
@@ -156,10 +156,10 @@ public sealed partial class ReadmeTests
     [Fact]
     public void TheComparisonOfAllCommandsHasTheRoundedMeansOfTheGuide()
     {
-        var classes = Markdown.Rows(Markdown.Sections(SourceTree.Read("docs/performance.md"))["all-commands"].First());
+        var classes = Markdown.Rows(Markdown.Sections(SourceTree.Read("docs/performance.md"))["all-commands"].Single());
         Assert.Equal(
             classes.Take(4).Select(static row => $"{row[0]} {row[1]} {decimal.Parse(row[2], CultureInfo.InvariantCulture):0.0}×"),
-            Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["kvnode"].Last()).Select(static row => string.Join(' ', row)),
+            Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["speed-of-all-commands"].Single()).Select(static row => string.Join(' ', row)),
             StringComparer.Ordinal);
     }
 
