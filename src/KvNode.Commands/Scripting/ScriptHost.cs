@@ -337,7 +337,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                         ScriptClient = Watch.Client,
                         IsInScript = true,
                     };
-                    state.ScriptWriting?.Invoke(_writes.Database, write, args);
+                    state.Writing?.Invoke(_writes, write, args);
                     _reply.BeginWrite();
                     RunWrite(write, ref writing);
                     _ = _reply.TryEndWrite();

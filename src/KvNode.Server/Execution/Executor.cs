@@ -503,6 +503,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             return;
         }
 
+        State.Writing?.Invoke(view, command, args);
         var cx = new WriteContext(args, view, reply, State, Channels, Stats, level, scriptBudget);
         if (view.KeyWatcher is not null)
         {

@@ -9,29 +9,39 @@ internal sealed record Wipe(string Command, int Database, byte[]? Pattern, long 
 {
     /// <summary>Stands for the database of a FLUSHALL.</summary>
     public const int AllDatabases = -1;
+
+    /// <summary>Each of its keys begins with these bytes.</summary>
+    public byte[] Prefix { get; } = KeyPattern.PrefixOf(Pattern);
+
+    public KeyMatcher Keys => field ??= new KeyMatcher(Pattern ?? "*"u8);
+
+    /// <summary>Whether it deletes each key that begins with these bytes.</summary>
+    public bool TakesAll(ReadOnlySpan<byte> start) => start.StartsWith(Prefix) && Keys.IsPrefix;
+
+    /// <summary>Whether its pattern has all keys of the other's, and more.</summary>
+    public bool Exceeds(Wipe other) => TakesAll(other.Prefix) && !other.TakesAll(Prefix);
 }
 
 /// <summary>Wipes by the literal beginning of their patterns. An application may send a PDEL for each of its users, so a lookup must not try them all.</summary>
 internal sealed class WipeSet
 {
-    private readonly Dictionary<byte[], List<(Wipe Wipe, KeyMatcher Keys)>> _byPrefix = new(KeyComparer.Instance);
+    private readonly Dictionary<byte[], List<Wipe>> _byPrefix = new(KeyComparer.Instance);
     private readonly SortedSet<int> _prefixLengths = [];
 
     /// <summary>Of several equal wipes, the set keeps the earliest.</summary>
     public void Add(Wipe wipe)
     {
-        var prefix = KeyPattern.PrefixOf(wipe.Pattern);
-        _ = _prefixLengths.Add(prefix.Length);
-        _ = _byPrefix.TryAdd(prefix, []);
-        var wipes = _byPrefix[prefix];
-        var equal = wipes.FindIndex(known => known.Wipe.Database == wipe.Database && known.Wipe.Pattern.AsSpan().SequenceEqual(wipe.Pattern));
+        _ = _prefixLengths.Add(wipe.Prefix.Length);
+        _ = _byPrefix.TryAdd(wipe.Prefix, []);
+        var wipes = _byPrefix[wipe.Prefix];
+        var equal = wipes.FindIndex(known => known.Database == wipe.Database && known.Pattern.AsSpan().SequenceEqual(wipe.Pattern));
         if (equal < 0)
         {
-            wipes.Add((wipe, new KeyMatcher(wipe.Pattern ?? "*"u8)));
+            wipes.Add(wipe);
         }
-        else if (wipe.WallMs < wipes[equal].Wipe.WallMs)
+        else if (wipe.WallMs < wipes[equal].WallMs)
         {
-            wipes[equal] = (wipe, wipes[equal].Keys);
+            wipes[equal] = wipe;
         }
     }
 
@@ -48,15 +58,10 @@ internal sealed class WipeSet
     }
 
     /// <summary>Whether a wipe up to this time deletes all keys of the given one, and more.</summary>
-    public bool Exceeds(Wipe wipe, long untilMs = long.MaxValue)
-    {
-        var prefix = KeyPattern.PrefixOf(wipe.Pattern);
-        var isWhole = new KeyMatcher(wipe.Pattern ?? "*"u8).IsPrefix;
-        return Above(wipe.Database, prefix, untilMs).Any(known => known.Keys.IsPrefix && (!isWhole || KeyPattern.PrefixOf(known.Wipe.Pattern).Length < prefix.Length));
-    }
+    public bool Exceeds(Wipe wipe, long untilMs = long.MaxValue) => Above(wipe.Database, wipe.Prefix, untilMs).Any(known => known.Exceeds(wipe));
 
     /// <summary>The wipes with whose prefix a name begins.</summary>
-    private IEnumerable<(Wipe Wipe, KeyMatcher Keys)> Above(int database, byte[] name, long untilMs) => _prefixLengths.TakeWhile(length => length <= name.Length)
+    private IEnumerable<Wipe> Above(int database, byte[] name, long untilMs) => _prefixLengths.TakeWhile(length => length <= name.Length)
         .SelectMany(length => _byPrefix.GetValueOrDefault(name[..length]) ?? [])
-        .Where(known => known.Wipe.WallMs <= untilMs && (known.Wipe.Database == database || known.Wipe.Database == Wipe.AllDatabases));
+        .Where(known => known.WallMs <= untilMs && (known.Database == database || known.Database == Wipe.AllDatabases));
 }

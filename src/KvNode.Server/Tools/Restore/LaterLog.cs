@@ -2,7 +2,9 @@ using KvNode.Archive;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Hosting;
 
@@ -14,7 +16,9 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
+    private readonly LoggedCommands _commands = new(CommandTable.Default);
     private History _history = listed;
+    private bool _hasScripts;
 
     /// <param name="args">They are valid during the call.</param>
     public delegate void Visitor(int database, CommandSpec row, CommandArgs args, long wallMs);
@@ -48,28 +52,46 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
         return _history.ActiveUntilMs < momentMs ? CleanStop.Describe(_history) : null;
     }
 
-    /// <summary>Visits the commands as their clients have sent them.</summary>
-    /// <param name="runsScripts">Visits the writes that each script has called, in place of the script. The log does not have them, so all entries then run again.</param>
-    public void Read(Visitor visit, bool runsScripts)
+    /// <summary>Visits the commands as their clients have sent them, also those that have not run.</summary>
+    public void Survey(Visitor visit)
     {
-        using var state = runsScripts ? openCopy() : null;
-        var (commands, browser) = (new LoggedCommands(CommandTable.Default), new LogBrowser());
-        var progress = new RestoreProgress(output, runsScripts ? "running the later scripts" : "reading the later log", (long)(_history.Last - restoredIndex), "entries");
-        state?.HearScripts((database, row, args) => visit(database, row, args, WallMs()));
+        var browser = new LogBrowser();
         LoggedCommands.Visitor take = (_, database, row, args) =>
         {
-            if (!runsScripts || row is not WriteCommand { RunsScript: true })
-            {
-                visit(database, row, args, WallMs());
-            }
+            _hasScripts |= row is WriteCommand { RunsScript: true };
+            visit(database, row, args, _history.Clock.WallOf(browser.ClockMs));
         };
-        foreach (var entry in new EntryWalk(_history.Store, _history.Segments, restoredIndex + 1, _history.Last) { NeedsAll = restoredIndex > 0 }.Run())
+        Walk("reading the later log", entry => browser.ProposalsOf(entry).ForEach(payload => _commands.Read(entry.Id.Index, payload.Span, take)));
+    }
+
+    /// <summary>Visits the writes that have run. It follows <see cref="Survey"/>.</summary>
+    /// <remarks>The log tells neither what a script has called, nor whether WATCH has aborted a transaction. If it has any of these, all its entries run again.</remarks>
+    public void Read(Visitor visit)
+    {
+        if (!_hasScripts && !_commands.HasMetTransaction)
         {
-            browser.ProposalsOf(entry).ForEach(payload => commands.Read(entry.Id.Index, payload.Span, take));
-            state?.Apply(entry);
-            progress.Note((long)(entry.Id.Index - restoredIndex));
+            Survey(visit);
+            return;
         }
 
-        long WallMs() => _history.Clock.WallOf(browser.ClockMs);
+        using var state = openCopy();
+        state.HearWrites((view, row, args) =>
+        {
+            if (RunAsCommands.SentBy(row, ref args) is var sent and not WriteCommand { RunsScript: true })
+            {
+                visit(view.Database, sent, args, view.ClockOffset.ToWall(view.ClockMs));
+            }
+        });
+        Walk("running the later log", state.Apply);
+    }
+
+    private void Walk(string step, Action<LoggedEntry> take)
+    {
+        var progress = new RestoreProgress(output, step, (long)(_history.Last - restoredIndex), "entries");
+        foreach (var entry in new EntryWalk(_history.Store, _history.Segments, restoredIndex + 1, _history.Last) { NeedsAll = restoredIndex > 0 }.Run())
+        {
+            take(entry);
+            progress.Note((long)(entry.Id.Index - restoredIndex));
+        }
     }
 }

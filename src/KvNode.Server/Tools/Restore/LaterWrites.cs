@@ -7,16 +7,17 @@ using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
-using KvNode.Storage;
 
 namespace KvNode.Server.Tools;
 
 /// <summary>Finds what clients have done to the chosen keys after the restored state, up to the end of the archive.</summary>
 /// <remarks>The first PDEL or flush of these keys is probably the one that the operator wants to undo. Writes before it are lost if the chosen time is too early.
-/// A write after it may have deleted a key on purpose, which must then stay away. The log holds commands and not their effects,
-/// so a failed write counts too.</remarks>
-internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, TextWriter output)
+/// A write after it may have deleted a key on purpose, which must then stay away.</remarks>
+/// <param name="startMs">Each write that was acknowledged before this time should count.</param>
+internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, long startMs, TextWriter output)
 {
+    private const long Never = long.MaxValue;
+
     // The memory that a key takes in a set, beside its name.
     private const int KeyOverheadBytes = 64;
 
@@ -24,8 +25,10 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     private readonly byte[][] _excepted = [.. order.Rules.Except.Select(Encoding.UTF8.GetBytes)];
     private readonly List<ShardLog> _shards = [];
     private readonly Dictionary<int, Wipe> _lastWipes = [];
-    private readonly Dictionary<(int Database, string Key), bool> _changed = [];
     private readonly List<string> _blindSpots = [];
+
+    // The keys that were written after a wipe, and the time from which each would be gone without that wipe too.
+    private readonly Dictionary<(int Database, string Key), long> _changed = [];
 
     // The wipes that clients have sent to any shard. A slot may move on to a shard whose own log lacks them.
     private readonly WipeSet _sentWipes = new();
@@ -34,10 +37,8 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     private readonly WipeSet _keptWipes = new();
     private long _changedBytes;
 
-    /// <param name="startMs">Each write that was acknowledged before this time should count.</param>
-    public void Read(List<LaterLog> logs, long startMs)
+    public void Read(List<LaterLog> logs)
     {
-        HashSet<LaterLog> withScripts = [];
         logs.ForEach(log => TryRead(log, () =>
         {
             if (log.CatchUp(startMs) is { } end)
@@ -45,20 +46,19 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                 _blindSpots.Add(end);
             }
 
-            log.Read((database, row, args, wallMs) =>
+            log.Survey((database, row, args, wallMs) =>
             {
-                _ = row is WriteCommand { RunsScript: true } && withScripts.Add(log);
                 if (WipeOf(database, row, args, wallMs) is { } wipe && IsOfChosenKeys(wipe))
                 {
                     _sentWipes.Add(wipe);
                 }
-            }, runsScripts: false);
+            });
         }));
         foreach (var log in logs)
         {
             var shard = new ShardLog();
             _shards.Add(shard);
-            TryRead(log, () => log.Read((database, row, args, wallMs) => Take(shard, database, row, args, wallMs), withScripts.Contains(log)));
+            TryRead(log, () => log.Read((database, row, args, wallMs) => Take(shard, database, row, args, wallMs)));
         }
     }
 
@@ -109,7 +109,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             output.WriteLine($"WARNING: clients have written too many keys after {RecentWipes.NameOf(first)}, so this report knows only {_changed.Count} of them");
         }
 
-        return new LaterChanges(RecentWipes.NameOf(first), _changed, _keptWipes);
+        return new LaterChanges(RecentWipes.NameOf(first), _changed.ToDictionary(static pair => pair.Key, pair => pair.Value <= startMs), _keptWipes);
     }
 
     /// <returns>Null: it is another command.</returns>
@@ -121,18 +121,24 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         _ => null,
     };
 
-    /// <summary>The command ends any value that its keys have, whatever that is.</summary>
-    private static bool DropsOldValue(CommandSpec row, CommandArgs args, long wallMs) => row.Name switch
+    /// <summary>The time at which the command ends any value that its keys have, whatever that is.</summary>
+    /// <returns><see cref="Never"/> for a command that may keep the value.</returns>
+    private static long EndOfOldValue(CommandSpec row, CommandArgs args, long wallMs)
     {
-        "DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET" => true,
-        "SET" => HasNoCondition(args),
-        "EXPIRE" or "PEXPIRE" => ExpiresUpTo(args, 0),
-        "EXPIREAT" => ExpiresUpTo(args, wallMs / 1000),
-        "PEXPIREAT" => ExpiresUpTo(args, wallMs),
-        _ => false,
-    };
-
-    private static bool ExpiresUpTo(CommandArgs args, long now) => args.Count == 3 && long.TryParse(args[2], CultureInfo.InvariantCulture, out var time) && time <= now;
+        double? time = args.Count == 3 && long.TryParse(args[2], CultureInfo.InvariantCulture, out var number) ? number : null;
+        var endMs = row.Name switch
+        {
+            "DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET" => wallMs,
+            "DELEX" when args.Count == 2 => wallMs,
+            "SET" when HasNoCondition(args) => wallMs,
+            "EXPIRE" => wallMs + (time * 1000),
+            "PEXPIRE" => wallMs + time,
+            "EXPIREAT" => time * 1000,
+            "PEXPIREAT" => time,
+            _ => null,
+        };
+        return endMs is { } known ? long.CreateSaturating(known) : Never;
+    }
 
     private static bool HasNoCondition(CommandArgs args)
     {
@@ -161,13 +167,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         }
     }
 
-    private bool IsOfChosenKeys(Wipe wipe) => _recent.IsAbout(wipe) && !Array.Exists(_excepted, prefix => RecentWipes.PrefixOf(wipe).AsSpan().StartsWith(prefix));
-
-    /// <summary>All chosen keys begin with this prefix.</summary>
-    private bool HasAllChosen(byte[] start) => order.Rules.Only.All(prefix => Encoding.UTF8.GetBytes(prefix).AsSpan().StartsWith(start));
-
-    /// <summary>The later deletion reaches chosen keys that the earlier one has left.</summary>
-    private bool IsWider(byte[] later, byte[] earlier) => earlier.Length > later.Length && earlier.AsSpan().StartsWith(later) && !HasAllChosen(earlier);
+    private bool IsOfChosenKeys(Wipe wipe) => _recent.IsAbout(wipe) && !Array.Exists(_excepted, prefix => wipe.Prefix.AsSpan().StartsWith(prefix));
 
     private void Take(ShardLog shard, int database, CommandSpec row, CommandArgs args, long wallMs)
     {
@@ -192,8 +192,14 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                 var isWiped = shard.Wiped.Deletes(database, args[at]) || _sentWipes.Deletes(database, args[at], wallMs - Limits.WipeSpanMilliseconds);
                 if ((isAfterWipe || isWiped) && _changedBytes <= Limits.LaterKeysBytesMax)
                 {
-                    ref var isSuperseded = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
-                    isSuperseded |= isWiped && DropsOldValue(row, args, wallMs);
+                    ref var endMs = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
+
+                    // Until the value has ended, the last write decides. It may have renewed the TTL.
+                    if (!isKnown || endMs > wallMs)
+                    {
+                        endMs = isWiped ? EndOfOldValue(row, args, wallMs) : Never;
+                    }
+
                     _changedBytes += isKnown ? 0 : KeyOverheadBytes + (sizeof(char) * args[at].Length);
                 }
             }
@@ -213,8 +219,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         }
 
         // A deletion of a part of the lost keys is a newer write. One of all chosen keys repeats the accident, or clears the way for the restore.
-        var isOfAll = new KeyMatcher(wipe.Pattern ?? "*"u8).IsPrefix && HasAllChosen(RecentWipes.PrefixOf(wipe));
-        if (!isOfAll && (shard.Wiped.Exceeds(wipe) || _sentWipes.Exceeds(wipe, wipe.WallMs - Limits.WipeSpanMilliseconds)))
+        if (!_recent.IsOfAll(wipe) && (shard.Wiped.Exceeds(wipe) || _sentWipes.Exceeds(wipe, wipe.WallMs - Limits.WipeSpanMilliseconds)))
         {
             _keptWipes.Add(wipe);
             return;
@@ -225,7 +230,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             .Select(static pair => pair.Value).Aggregate(Writes.None, Writes.Sum);
 
         // A routine PDEL of a few of the keys must not pass for the accident, if one of all these and more follows.
-        if (!shard.FirstWipes.TryGetValue(wipe.Database, out var known) || IsWider(RecentWipes.PrefixOf(wipe), RecentWipes.PrefixOf(known.Wipe)))
+        if (!shard.FirstWipes.TryGetValue(wipe.Database, out var known) || (wipe.Exceeds(known.Wipe) && !_recent.IsOfAll(known.Wipe)))
         {
             shard.FirstWipes[wipe.Database] = (wipe, before);
         }

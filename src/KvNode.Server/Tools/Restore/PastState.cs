@@ -55,8 +55,8 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
 
     public LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases, long startMs)
     {
-        var later = new LaterWrites(order, isChosen, output);
-        later.Read([.. _logs, .. LogsOfAddedShards()], startMs);
+        var later = new LaterWrites(order, isChosen, startMs, output);
+        later.Read([.. _logs, .. LogsOfAddedShards()]);
         return later.Report(databases);
     }
 

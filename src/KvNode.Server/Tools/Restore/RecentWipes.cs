@@ -2,7 +2,6 @@ using System.Text;
 using KvNode.Archive;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
-using KvNode.Storage;
 
 namespace KvNode.Server.Tools;
 
@@ -16,16 +15,19 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
     // The deletions within Limits.WipeSpanMilliseconds of the newest one, oldest first.
     private readonly Queue<Wipe> _wipes = new();
 
+    // The newest deletion of all the keys. An application's routine deletions of a few of them may follow it.
+    private Wipe? _lastOfAll;
+
     /// <summary>Finds a deletion that has reached only some of its shards at the moment.</summary>
     /// <returns>For people; null: there is none.</returns>
     public static string? FindTorn(List<(RecentWipes Wipes, SlotSet Slots)> shards, SpreadRule rule, long momentMs)
     {
         foreach (var wipe in shards.SelectMany(static shard => shard.Wipes._wipes).Where(wipe => wipe.WallMs > momentMs - Limits.WipeSpanMilliseconds))
         {
-            var slots = rule.SlotsOfPrefix(wipe.Command == "FLUSHALL" ? 0 : wipe.Database, PrefixOf(wipe));
+            var slots = rule.SlotsOfPrefix(wipe.Command == "FLUSHALL" ? 0 : wipe.Database, wipe.Prefix);
             if (shards.Exists(shard => shard.Slots.Overlaps(slots) && !shard.Wipes._wipes.Any(other => AreAlike(wipe, other))))
             {
-                return Describe(wipe, shards.Select(static shard => shard.Wipes), "has reached only some shards at this time, so a part of its keys would be missing");
+                return Describe(wipe, shards.SelectMany(static shard => shard.Wipes._wipes), "has reached only some shards at this time, so a part of its keys would be missing");
             }
         }
 
@@ -33,11 +35,18 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
     }
 
     /// <returns>For people; null: the replay has met no such deletion.</returns>
-    public static string? DescribeLast(List<RecentWipes> shards) => shards.SelectMany(static shard => shard._wipes).MaxBy(static wipe => wipe.WallMs) is { } last
-        ? Describe(last, shards, "is part of the restored state, so its keys do not come back")
-        : null;
+    public static string? DescribeLast(List<RecentWipes> shards)
+    {
+        const string Effect = "is part of the restored state, so its keys do not come back";
+        if (shards.SelectMany(static shard => shard._wipes).MaxBy(static wipe => wipe.WallMs) is not { } last)
+        {
+            return null;
+        }
 
-    public static byte[] PrefixOf(Wipe wipe) => KeyPattern.PrefixOf(wipe.Pattern);
+        var text = Describe(last, shards.SelectMany(static shard => shard._wipes), Effect);
+        Wipe[] ofAll = [.. shards.Select(static shard => shard._lastOfAll).OfType<Wipe>()];
+        return ofAll.MaxBy(static wipe => wipe.WallMs) is { } earlier && !AreAlike(earlier, last) ? $"{Describe(earlier, ofAll, Effect)}. Later, {text}" : text;
+    }
 
     public static bool AreAlike(Wipe first, Wipe second) => first.Command == second.Command && first.Pattern.AsSpan().SequenceEqual(second.Pattern);
 
@@ -49,11 +58,10 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
     }
 
     /// <summary>The command may have deleted a key with one of the prefixes.</summary>
-    public bool IsAbout(Wipe wipe)
-    {
-        var deleted = PrefixOf(wipe);
-        return Array.Exists(_prefixes, prefix => prefix.AsSpan().StartsWith(deleted) || deleted.AsSpan().StartsWith(prefix));
-    }
+    public bool IsAbout(Wipe wipe) => Array.Exists(_prefixes, prefix => prefix.AsSpan().StartsWith(wipe.Prefix) || wipe.Prefix.AsSpan().StartsWith(prefix));
+
+    /// <summary>The command deletes each key with one of the prefixes.</summary>
+    public bool IsOfAll(Wipe wipe) => Array.TrueForAll(_prefixes, prefix => wipe.TakesAll(prefix));
 
     public void Add(Wipe wipe)
     {
@@ -62,6 +70,7 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
             return;
         }
 
+        _lastOfAll = IsOfAll(wipe) ? wipe : _lastOfAll;
         _wipes.Enqueue(wipe);
         while (_wipes.Peek().WallMs < wipe.WallMs - Limits.WipeSpanMilliseconds)
         {
@@ -69,9 +78,9 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
         }
     }
 
-    private static string Describe(Wipe wipe, IEnumerable<RecentWipes> shards, string effect)
+    private static string Describe(Wipe wipe, IEnumerable<Wipe> parts, string effect)
     {
-        var firstMs = shards.SelectMany(static shard => shard._wipes)
+        var firstMs = parts
             .Where(other => AreAlike(wipe, other) && other.WallMs > wipe.WallMs - Limits.WipeSpanMilliseconds)
             .Min(static other => other.WallMs);
         return $"{NameOf(wipe with { WallMs = firstMs })} {effect}. To undo it, use --to-time {Moment.Text(firstMs - 1)}";

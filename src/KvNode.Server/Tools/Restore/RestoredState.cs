@@ -97,8 +97,8 @@ internal sealed class RestoredState : IDisposable
         _restore.Apply(entry);
     }
 
-    /// <inheritdoc cref="ClusterState.ScriptWriting"/>
-    public void HearScripts(Action<int, CommandSpec, CommandArgs> write) => _executor.State.ScriptWriting = write;
+    /// <inheritdoc cref="ClusterState.Writing"/>
+    public void HearWrites(Action<WriteView, CommandSpec, CommandArgs> write) => _executor.State.Writing = write;
 
     public void Checkpoint() => _machine.Checkpoint();
 
