@@ -38,7 +38,7 @@ internal sealed class DraftValue(PutBackTarget target, int database, byte[] name
 
     /// <param name="keys">Name the other ends of the rules of a time series.</param>
     /// <returns>The reply to the rename, or an error. <see cref="PutBackTarget.Unknown"/>: another attempt may succeed.</returns>
-    public ServerReply Write(KeyspaceView view, byte[] key, KeyInfo info, SyncKeys keys, bool replaces)
+    public ServerReply Write(KeyspaceView view, byte[] key, KeyInfo info, long expireAtMs, SyncKeys keys, bool replaces)
     {
         try
         {
@@ -59,7 +59,7 @@ internal sealed class DraftValue(PutBackTarget target, int database, byte[] name
             _ = writer.End();
             Add(writer.Written, key);
             SendPiece();
-            return Publish(info.ExpireAtMs == 0 ? 0 : view.ClockOffset.ToWall(info.ExpireAtMs), replaces);
+            return Publish(expireAtMs, replaces);
         }
         catch (DraftFailedException e)
         {

@@ -36,7 +36,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         // A time that is far too early has no key at all, and the warning then names the right one.
         var later = past.ReadLaterWrites(_rules.Keys.Has, databases, startMs);
         RequireKeys(total, unmatched);
-        _tally.Begin(total, later is null ? null : later with { Keys = AtTarget(later.Keys) });
+        _tally.Begin(total, later is null ? null : later with { Keys = AtTarget(later.Keys) }, target.NowMs);
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
         try
         {
@@ -85,14 +85,14 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
     }
 
     /// <summary>A key that gets another name or database is a copy, which no client has superseded.</summary>
-    private Dictionary<(int Database, string Key), bool> AtTarget(IReadOnlyDictionary<(int Database, string Key), bool> changed)
+    private Dictionary<(int Database, string Key), long> AtTarget(IReadOnlyDictionary<(int Database, string Key), long> changed)
     {
-        Dictionary<(int Database, string Key), bool> atTarget = [];
-        foreach (var (source, isSuperseded) in changed)
+        Dictionary<(int Database, string Key), long> atTarget = [];
+        foreach (var (source, endMs) in changed)
         {
             var name = Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key)));
             var target = (_rules.Databases.GetValueOrDefault(source.Database, source.Database), name);
-            atTarget[target] = isSuperseded && target == source;
+            atTarget[target] = target == source ? endMs : LaterChanges.Never;
         }
 
         return atTarget;

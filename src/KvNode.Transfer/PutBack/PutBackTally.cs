@@ -38,6 +38,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     private readonly List<string> _changedExamples = [];
     private long _changed;
     private LaterChanges? _later;
+    private long _begunMs;
 
     // The number of all keys; 0 while the state is being built.
     private long _expected;
@@ -57,10 +58,14 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     public static string Keys(long count) => string.Create(CultureInfo.InvariantCulture, $"{count:n0} {(count == 1 ? "key" : "keys")}");
 
     /// <param name="later">Its keys have their names and databases at the target.</param>
-    public void Begin(long expected, LaterChanges? later) => (_expected, _later) = (expected, later);
+    public void Begin(long expected, LaterChanges? later, long nowMs) => (_expected, _later, _begunMs) = (expected, later, nowMs);
 
     /// <summary>A client's later deletion is a newer write too, so only <c>--replace</c> undoes it.</summary>
-    public bool StaysAway(int database, ReadOnlySpan<byte> key) => !order.Replaces && _later?.IsSuperseded(database, key) == true;
+    public bool StaysAway(int database, ReadOnlySpan<byte> key) => LaterEndOf(database, key) <= _begunMs;
+
+    /// <summary>The wall time at which a client's later write ends the key. A key that comes back gets it as its expiry.</summary>
+    /// <returns>Null: the key keeps its own.</returns>
+    public long? LaterEndOf(int database, ReadOnlySpan<byte> key) => !order.Replaces && _later?.EndOf(database, key) is { } endMs and not LaterChanges.Never ? endMs : null;
 
     /// <param name="outcome">For a key that <see cref="StaysAway"/>, <see cref="KeyOutcome.Written"/> only says that it is missing.</param>
     /// <param name="reason">The target's error.</param>
@@ -74,7 +79,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
 
         var comesBack = outcome == KeyOutcome.Written || (outcome == KeyOutcome.Existing && order.Replaces);
-        var isChanged = comesBack && _later?.IsSuperseded(database, key) is not null;
+        var isChanged = comesBack && _later?.EndOf(database, key) is not null && LaterEndOf(database, key) is null;
         if (isChanged && ++_changed <= TransferLimits.PutBackShownKeysMax)
         {
             _changedExamples.Add(Describe(database, key));

@@ -46,7 +46,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         }
         else if (TryDump(view, key, info.Kind))
         {
-            var time = CommandNumbers.Text(info.ExpireAtMs == 0 ? 0 : view.ClockOffset.ToWall(info.ExpireAtMs));
+            var time = CommandNumbers.Text(ExpiryOf(view, info, name));
             byte[][] words = [[.. "RESTORE"u8], name, time, _payload.Written.ToArray(), [.. "ABSTTL"u8]];
             Queue(new Request(name, CommandArgs.Encode(order.Replaces ? [.. words, [.. "REPLACE"u8]] : words)));
         }
@@ -87,6 +87,10 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         view.ShowTime(view.ClockOffset.FromWall(target.NowMs));
         return view.TryGetInfo(key, out info);
     }
+
+    /// <returns>The wall time; 0: never.</returns>
+    private long ExpiryOf(StoreReadView view, in KeyInfo info, byte[] name) =>
+        tally.LaterEndOf(_database, name) ?? (info.ExpireAtMs == 0 ? 0 : view.ClockOffset.ToWall(info.ExpireAtMs));
 
     private void Queue(Request request)
     {
@@ -134,7 +138,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
             }
 
             using var draft = new DraftValue(target, _database, name);
-            reply = draft.Write(view, key, info, rules.Keys, order.Replaces);
+            reply = draft.Write(view, key, info, ExpiryOf(view, info, name), rules.Keys, order.Replaces);
         }
 
         ThrowIfFinal(name, reply);

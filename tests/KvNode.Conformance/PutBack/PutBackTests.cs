@@ -177,7 +177,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         client.Expect("SELECT 5; FLUSHDB; SELECT 0; PDEL shop:tmp:*; PDEL shop:none:*; SET shop:tmp:a 1; SET other 2; MSET shop:c 1 shop:d 1; SET shop:e 1", "+OK +OK +OK :0 :0 +OK +OK +OK +OK");
         _ = PutBackRig.Now(client);
         client.Expect("PDEL shop:*; DEL shop:a; SET shop:b new PX 1; SET shop:c new; SELECT 5; DEL shop:d; SELECT 0", ":6 :0 +OK +OK +OK :0 +OK");
-        client.Expect("EXPIRE shop:e 100000; SET shop:e new XX", ":0 nil");
+        client.Expect("EXPIRE shop:e 100 GT; SET shop:e new XX", ":0 nil");
         client.Until("EXISTS shop:b", ":0");
         PutBackRig.AwaitArchive(client);
 
@@ -236,22 +236,24 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
     {
         using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
         using var client = source.Connect();
-        client.Expect("MSET shop:aborted 1 shop:committed 1 shop:delex 1 shop:passed 1 shop:renewed 1", "+OK");
+        client.Expect("MSET shop:aborted 1 shop:committed 1 shop:delex 1 shop:passed 1 shop:renewed 1 shop:getex 1 shop:timed 1; SETRANGE shop:long 700000 x", "+OK :700001");
         PutBackRig.AwaitArchive(client);
         var early = PutBackRig.Now(client);
         client.Expect("PDEL shop:*:routine; SET shop:late 1", ":0 +OK");
         var time = PutBackRig.Now(client);
-        client.Expect("PDEL shop:*; WATCH other; SET other 1; MULTI; DEL shop:aborted", ":6 +OK +OK +OK +QUEUED");
+        client.Expect("PDEL shop:*; WATCH other; SET other 1; MULTI; DEL shop:aborted", ":9 +OK +OK +OK +QUEUED");
         Assert.True(client.Call("EXEC").IsNull);
         client.Expect("MULTI; DEL shop:committed; PEXPIRE shop:renewed 1; PERSIST shop:renewed; EXEC", "+OK +QUEUED +QUEUED +QUEUED [:0, :0, :0]");
-        client.Expect("DELEX shop:delex; PEXPIRE shop:passed 1; PDEL shop:*:logout", ":0 :0 :0");
+        client.Expect("DELEX shop:delex; PEXPIRE shop:passed 1; GETEX shop:getex PX 1", ":0 :0 nil");
+        client.Expect($"PEXPIREAT shop:timed {Far}; PEXPIREAT shop:long {Far}; PDEL shop:*:logout", ":0 :0 :0");
         PutBackRig.AwaitArchive(client);
 
         // The application's own PDELs must not hide the accident.
         Assert.Matches(@"missing, so nothing was put back: the PDEL 'shop:\*' of .* Later, the PDEL 'shop:\*:logout'", PutBack(ExitCodes.NoInput));
         Assert.Matches(@"too early to undo the PDEL 'shop:\*' of", PutBack(ExitCodes.NoInput, "--to-time", early));
-        _ = PutBack(0, "--to-time", time);
-        client.Expect("KEYS shop:*", "['shop:aborted', 'shop:late', 'shop:renewed']");
+        Assert.DoesNotContain("shop:*:routine", PutBack(0, "--to-time", time), StringComparison.Ordinal);
+        client.Expect("KEYS shop:*", "['shop:aborted', 'shop:late', 'shop:long', 'shop:renewed', 'shop:timed']");
+        client.Expect("PEXPIRETIME shop:timed; PEXPIRETIME shop:long; PEXPIRETIME shop:renewed", $":{Far} :{Far} :-1");
 
         string PutBack(int exitCode, params string[] flags) => _rig.Run(exitCode, _rig.Archive, source.Port, ["--only", "shop:", .. flags]);
     }

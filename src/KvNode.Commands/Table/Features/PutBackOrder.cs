@@ -44,12 +44,15 @@ internal interface IPastState
 
 /// <summary>The keys that clients have written or deleted after a <see cref="Wipe"/>.</summary>
 /// <param name="Deletion">The wipe, for people.</param>
-/// <param name="Keys">A name has one character for each byte. True: the wipe took the key, and a client has deleted or replaced it since.
-/// So its old value would be gone without the wipe too.</param>
+/// <param name="Keys">A name has one character for each byte. The value is the wall time at which the key's old value would end without the wipe too,
+/// because a client has since deleted it, replaced it, or given it a TTL.</param>
 /// <param name="Wipes">The later wipes of a part of these keys, such as the sessions of one user.</param>
-internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), bool> Keys, WipeSet Wipes)
+internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), long> Keys, WipeSet Wipes)
 {
+    /// <summary>The time of a key whose later writes do not end its old value.</summary>
+    public const long Never = long.MaxValue;
+
     /// <returns>As a value of <see cref="Keys"/>; null: no client has touched the key.</returns>
-    public bool? IsSuperseded(int database, ReadOnlySpan<byte> key) =>
-        Wipes.Deletes(database, key) ? true : Keys.Count > 0 && Keys.TryGetValue((database, Encoding.Latin1.GetString(key)), out var isSuperseded) ? isSuperseded : null;
+    public long? EndOf(int database, ReadOnlySpan<byte> key) =>
+        Wipes.Deletes(database, key) ? 0 : Keys.Count > 0 && Keys.TryGetValue((database, Encoding.Latin1.GetString(key)), out var endMs) ? endMs : null;
 }

@@ -16,8 +16,6 @@ namespace KvNode.Server.Tools;
 /// <param name="startMs">Each write that was acknowledged before this time should count.</param>
 internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, long startMs, TextWriter output)
 {
-    private const long Never = long.MaxValue;
-
     // The memory that a key takes in a set, beside its name.
     private const int KeyOverheadBytes = 64;
 
@@ -36,6 +34,9 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     // The later wipes of a part of the keys, which the restore does not undo.
     private readonly WipeSet _keptWipes = new();
     private long _changedBytes;
+
+    /// <summary>The deletion that the restore undoes, after <see cref="Report"/>. Null: the log has none.</summary>
+    public Wipe? Accident { get; private set; }
 
     public void Read(List<LaterLog> logs)
     {
@@ -82,6 +83,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             return null;
         }
 
+        Accident = first;
         var endMs = first.WallMs + Limits.WipeSpanMilliseconds;
         var missed = parts.Where(part => RecentWipes.AreAlike(part.Wipe, first) && part.Wipe.Database == first.Database && part.Wipe.WallMs <= endMs)
             .Select(static part => part.Before).Aggregate(Writes.None, Writes.Sum);
@@ -109,7 +111,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             output.WriteLine($"WARNING: clients have written too many keys after {RecentWipes.NameOf(first)}, so this report knows only {_changed.Count} of them");
         }
 
-        return new LaterChanges(RecentWipes.NameOf(first), _changed.ToDictionary(static pair => pair.Key, pair => pair.Value <= startMs), _keptWipes);
+        return new LaterChanges(RecentWipes.NameOf(first), _changed, _keptWipes);
     }
 
     /// <returns>Null: it is another command.</returns>
@@ -122,23 +124,30 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     };
 
     /// <summary>The time at which the command ends any value that its keys have, whatever that is.</summary>
-    /// <returns><see cref="Never"/> for a command that may keep the value.</returns>
+    /// <returns><see cref="LaterChanges.Never"/> for a command that may keep the value.</returns>
     private static long EndOfOldValue(CommandSpec row, CommandArgs args, long wallMs)
     {
-        double? time = args.Count == 3 && long.TryParse(args[2], CultureInfo.InvariantCulture, out var number) ? number : null;
-        var endMs = row.Name switch
+        var endMs = (row.Name, args.Count) switch
         {
-            "DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET" => wallMs,
-            "DELEX" when args.Count == 2 => wallMs,
-            "SET" when HasNoCondition(args) => wallMs,
-            "EXPIRE" => wallMs + (time * 1000),
-            "PEXPIRE" => wallMs + time,
-            "EXPIREAT" => time * 1000,
-            "PEXPIREAT" => time,
+            ("DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET", _) or ("DELEX", 2) => wallMs,
+            ("SET", _) when HasNoCondition(args) => wallMs,
+            ("GETEX", 4) => Deadline(Encoding.Latin1.GetString(args[2]).ToUpperInvariant(), args[3], wallMs),
+            (_, 3) => Deadline(row.Name, args[2], wallMs),
             _ => null,
         };
-        return endMs is { } known ? long.CreateSaturating(known) : Never;
+        return endMs is { } known ? long.CreateSaturating(known) : LaterChanges.Never;
     }
+
+    /// <param name="word">A command, or an option of GETEX.</param>
+    /// <returns>Null: the word sets no TTL.</returns>
+    private static double? Deadline(string word, ReadOnlySpan<byte> number, long wallMs) => !long.TryParse(number, CultureInfo.InvariantCulture, out var time) ? null : word switch
+    {
+        "EXPIRE" or "EX" => wallMs + (time * 1000.0),
+        "PEXPIRE" or "PX" => wallMs + (double)time,
+        "EXPIREAT" or "EXAT" => time * 1000.0,
+        "PEXPIREAT" or "PXAT" => time,
+        _ => null,
+    };
 
     private static bool HasNoCondition(CommandArgs args)
     {
@@ -197,7 +206,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                     // Until the value has ended, the last write decides. It may have renewed the TTL.
                     if (!isKnown || endMs > wallMs)
                     {
-                        endMs = isWiped ? EndOfOldValue(row, args, wallMs) : Never;
+                        endMs = isWiped ? EndOfOldValue(row, args, wallMs) : LaterChanges.Never;
                     }
 
                     _changedBytes += isKnown ? 0 : KeyOverheadBytes + (sizeof(char) * args[at].Length);

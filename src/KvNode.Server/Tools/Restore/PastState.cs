@@ -42,14 +42,9 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
             throw new MomentNotFoundException(torn);
         }
 
-        if (RecentWipes.DescribeLast(_parts.ConvertAll(static part => part.Wipes)) is { } last)
+        if (options is { ToTimeMs: null, BeforeEntry: null, SkippedEntry.Index: 0, IsToEnd: false } && DescribeLastWipe(accident: null) is { } last)
         {
-            if (options is { ToTimeMs: null, BeforeEntry: null, SkippedEntry.Index: 0, IsToEnd: false })
-            {
-                throw new MomentNotFoundException($"--to-time is missing, so nothing was put back: {last}. To take the newest state as it is, add --to-end");
-            }
-
-            output.WriteLine($"WARNING: {last}");
+            throw new MomentNotFoundException($"--to-time is missing, so nothing was put back: {last}. To take the newest state as it is, add --to-end");
         }
     }
 
@@ -57,7 +52,13 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     {
         var later = new LaterWrites(order, isChosen, startMs, output);
         later.Read([.. _logs, .. LogsOfAddedShards()]);
-        return later.Report(databases);
+        var changes = later.Report(databases);
+        if (DescribeLastWipe(later.Accident) is { } last)
+        {
+            output.WriteLine($"WARNING: {last}");
+        }
+
+        return changes;
     }
 
     public void Visit(Action<Store, SlotSet> read)
@@ -76,6 +77,8 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         _owned.ForEach(static owned => owned.Dispose());
         _scratch?.Dispose();
     }
+
+    private string? DescribeLastWipe(Wipe? accident) => RecentWipes.DescribeLast(_parts.ConvertAll(static part => part.Wipes), accident);
 
     private void RequireRoom(List<RestorePlan> plans) => _scratch!.RequireRoom(plans.Sum(static plan =>
         plan.Backup.StateBytes + Math.Min(plan.LogBytes, Math.Max(plan.Backup.StateBytes, Limits.ScratchLogBytesMax))));

@@ -34,8 +34,9 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
         return null;
     }
 
+    /// <param name="accident">A deletion after the replay. One of only a part of its keys was then routine.</param>
     /// <returns>For people; null: the replay has met no such deletion.</returns>
-    public static string? DescribeLast(List<RecentWipes> shards)
+    public static string? DescribeLast(List<RecentWipes> shards, Wipe? accident = null)
     {
         const string Effect = "is part of the restored state, so its keys do not come back";
         if (shards.SelectMany(static shard => shard._wipes).MaxBy(static wipe => wipe.WallMs) is not { } last)
@@ -45,7 +46,8 @@ internal sealed class RecentWipes(IReadOnlyList<string> prefixes)
 
         var text = Describe(last, shards.SelectMany(static shard => shard._wipes), Effect);
         Wipe[] ofAll = [.. shards.Select(static shard => shard._lastOfAll).OfType<Wipe>()];
-        return ofAll.MaxBy(static wipe => wipe.WallMs) is { } earlier && !AreAlike(earlier, last) ? $"{Describe(earlier, ofAll, Effect)}. Later, {text}" : text;
+        return ofAll.MaxBy(static wipe => wipe.WallMs) is { } earlier && !AreAlike(earlier, last) ? $"{Describe(earlier, ofAll, Effect)}. Later, {text}"
+            : accident?.Exceeds(last) == true ? null : text;
     }
 
     public static bool AreAlike(Wipe first, Wipe second) => first.Command == second.Command && first.Pattern.AsSpan().SequenceEqual(second.Pattern);
