@@ -41,11 +41,11 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         try
         {
             using var writer = new PutBackWriter(order, _rules, target, _tally);
-            Walk(past, (view, key) =>
+            Walk(past, (store, view, key) =>
             {
                 if (_rules.Keys.Has(key))
                 {
-                    writer.Add(view, key);
+                    writer.Add(store, view, key);
                     note(_tally.Total);
                 }
             });
@@ -85,14 +85,14 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
     }
 
     /// <summary>A key that gets another name or database is a copy, which no client has superseded.</summary>
-    private Dictionary<(int Database, string Key), long> AtTarget(IReadOnlyDictionary<(int Database, string Key), long> changed)
+    private Dictionary<(int Database, string Key), LaterKey> AtTarget(IReadOnlyDictionary<(int Database, string Key), LaterKey> changed)
     {
-        Dictionary<(int Database, string Key), long> atTarget = [];
-        foreach (var (source, endMs) in changed)
+        Dictionary<(int Database, string Key), LaterKey> atTarget = [];
+        foreach (var (source, later) in changed)
         {
             var name = Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key)));
             var target = (_rules.Databases.GetValueOrDefault(source.Database, source.Database), name);
-            atTarget[target] = target == source ? endMs : LaterChanges.Never;
+            atTarget[target] = target == source ? later : new LaterKey(Lifetime: null, HasOtherWrite: true);
         }
 
         return atTarget;
@@ -104,7 +104,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         var unmatched = order.Rules.Only.Concat(order.Rules.Except.Where(LooksLikePattern)).Select(static text => (Text: text, Bytes: Encoding.UTF8.GetBytes(text))).ToList();
         var total = 0L;
         HashSet<int> databases = [];
-        Walk(past, (view, key) =>
+        Walk(past, (store, view, key) =>
         {
             if (_rules.Keys.Has(key))
             {
@@ -118,7 +118,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
     }
 
     /// <summary>Goes over the keys with the prefixes as they were then, also those that have expired since.</summary>
-    private void Walk(IPastState past, Action<StoreReadView, byte[]> take) => past.Visit((store, slots) =>
+    private void Walk(IPastState past, Action<Store, StoreReadView, byte[]> take) => past.Visit((store, slots) =>
     {
         List<int> databases;
         using (var view = store.OpenView())
@@ -139,7 +139,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
                 // During a move two shards store the keys of a slot.
                 if (slots.ContainsKey(rule, database, keys.Key))
                 {
-                    take(view, keys.Key.ToArray());
+                    take(store, view, keys.Key.ToArray());
                 }
             }
         }

@@ -61,11 +61,10 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     public void Begin(long expected, LaterChanges? later, long nowMs) => (_expected, _later, _begunMs) = (expected, later, nowMs);
 
     /// <summary>A client's later deletion is a newer write too, so only <c>--replace</c> undoes it.</summary>
-    public bool StaysAway(int database, ReadOnlySpan<byte> key) => LaterEndOf(database, key) <= _begunMs;
+    public bool StaysAway(int database, ReadOnlySpan<byte> key) => LifetimeOf(database, key)?.EndMs <= _begunMs;
 
-    /// <summary>The wall time at which a client's later write ends the key. A key that comes back gets it as its expiry.</summary>
-    /// <returns>Null: the key keeps its own.</returns>
-    public long? LaterEndOf(int database, ReadOnlySpan<byte> key) => !order.Replaces && _later?.EndOf(database, key) is { } endMs and not LaterChanges.Never ? endMs : null;
+    /// <returns>Null: the key keeps its own TTL.</returns>
+    public Lifetime? LifetimeOf(int database, ReadOnlySpan<byte> key) => order.Replaces ? null : _later?.Of(database, key)?.Lifetime;
 
     /// <param name="outcome">For a key that <see cref="StaysAway"/>, <see cref="KeyOutcome.Written"/> only says that it is missing.</param>
     /// <param name="reason">The target's error.</param>
@@ -79,7 +78,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
 
         var comesBack = outcome == KeyOutcome.Written || (outcome == KeyOutcome.Existing && order.Replaces);
-        var isChanged = comesBack && _later?.EndOf(database, key) is not null && LaterEndOf(database, key) is null;
+        var isChanged = comesBack && _later?.Of(database, key) is { } later && (later.HasOtherWrite || order.Replaces);
         if (isChanged && ++_changed <= TransferLimits.PutBackShownKeysMax)
         {
             _changedExamples.Add(Describe(database, key));

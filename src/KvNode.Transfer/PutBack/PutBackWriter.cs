@@ -21,10 +21,10 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
 
     public void Dispose() => _payload.Dispose();
 
-    /// <param name="view">It has the key, unless that has expired since. Its time moves on to the target's.</param>
-    public void Add(StoreReadView view, byte[] key)
+    /// <param name="shared">A view of the store. It has the key, unless that has expired since. Its time moves on to the target's.</param>
+    public void Add(Store store, StoreReadView shared, byte[] key)
     {
-        var database = rules.Databases.GetValueOrDefault(view.Database, view.Database);
+        var database = rules.Databases.GetValueOrDefault(shared.Database, shared.Database);
         if (database != _database || _batch.Count >= TransferLimits.PutBackBatchKeys || _batchBytes >= TransferLimits.PutBackBatchBytes)
         {
             Flush();
@@ -32,7 +32,12 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         }
 
         var name = rules.Keys.NameOf(key).ToArray();
-        if (!IsAlive(view, key, out var info))
+
+        // A view's time never goes back, and a key with a new TTL may have outlived its old one.
+        using var earlier = tally.LifetimeOf(database, name) is null ? null : store.OpenView();
+        earlier?.Database = shared.Database;
+        var view = earlier ?? shared;
+        if (!IsAlive(view, key, name, out var info))
         {
             tally.Add(KeyOutcome.Expired, database, name);
         }
@@ -82,15 +87,19 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
     private static bool IsFinal(ServerReply reply) => reply.IsError && TargetError.KindOf(reply.ToString()) is TargetErrorKind.Final or TargetErrorKind.Elsewhere;
 
     /// <summary>A RESTORE with a time in the past would bring nothing, and with REPLACE it would delete the newer key.</summary>
-    private bool IsAlive(StoreReadView view, byte[] key, out KeyInfo info)
+    private bool IsAlive(StoreReadView view, byte[] key, byte[] name, out KeyInfo info)
     {
-        view.ShowTime(view.ClockOffset.FromWall(target.NowMs));
+        view.ShowTime(view.ClockOffset.FromWall(tally.LifetimeOf(_database, name)?.SetAtMs ?? target.NowMs));
         return view.TryGetInfo(key, out info);
     }
 
     /// <returns>The wall time; 0: never.</returns>
-    private long ExpiryOf(StoreReadView view, in KeyInfo info, byte[] name) =>
-        tally.LaterEndOf(_database, name) ?? (info.ExpireAtMs == 0 ? 0 : view.ClockOffset.ToWall(info.ExpireAtMs));
+    private long ExpiryOf(StoreReadView view, in KeyInfo info, byte[] name) => tally.LifetimeOf(_database, name) switch
+    {
+        { EndMs: Lifetime.Never } => 0,
+        { EndMs: var endMs } => endMs,
+        null => info.ExpireAtMs == 0 ? 0 : view.ClockOffset.ToWall(info.ExpireAtMs),
+    };
 
     private void Queue(Request request)
     {
@@ -119,7 +128,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         var reply = PutBackTarget.Unknown;
         for (var left = TransferLimits.PutBackAttemptsMax; left > 0 && ReferenceEquals(reply, PutBackTarget.Unknown); left--)
         {
-            if (!IsAlive(view, key, out var info))
+            if (!IsAlive(view, key, name, out var info))
             {
                 tally.Add(KeyOutcome.Expired, _database, name);
                 return;

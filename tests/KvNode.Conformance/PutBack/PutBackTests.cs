@@ -258,6 +258,30 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         string PutBack(int exitCode, params string[] flags) => _rig.Run(exitCode, _rig.Archive, source.Port, ["--only", "shop:", .. flags]);
     }
 
+    /// <summary>A slow machine repeats the scene until the renewals come before the old TTL ends.</summary>
+    [Fact]
+    public void ASessionThatWasRenewedAfterTheAccidentOutlivesItsOldTtl()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("SET other 1", "+OK");
+        PutBackRig.AwaitArchive(client);
+        var time = "";
+        RedisServers.Until(() =>
+        {
+            client.ExpectMatch("MSETEX 5 shop:slid 1 shop:kept 1 shop:idle 1 shop:late 1 clock 1 PX 3000; SET shop:zero 1", @"\+OK$");
+            time = PutBackRig.Now(client);
+            client.ExpectMatch($"PDEL shop:*; GETEX shop:slid PXAT {Far}; GETEX shop:slid; PERSIST shop:kept; GETEX shop:zero EX 0", "^:");
+            return client.Text("EXISTS", "clock") == ":1";
+        });
+        client.Until("EXISTS clock", ":0");
+        client.Expect("PERSIST shop:late", ":0");
+        PutBackRig.AwaitArchive(client);
+        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        Assert.Contains("3 keys were put back, 0 exist and stay, 2 have expired.", output, StringComparison.Ordinal);
+        client.Expect("PEXPIRETIME shop:slid; PEXPIRETIME shop:kept; PEXPIRETIME shop:zero", $":{Far} :-1 :-1");
+    }
+
     [Fact]
     public void AnArchiveThatNobodyWritesIsUsedUpToItsEnd()
     {

@@ -44,15 +44,24 @@ internal interface IPastState
 
 /// <summary>The keys that clients have written or deleted after a <see cref="Wipe"/>.</summary>
 /// <param name="Deletion">The wipe, for people.</param>
-/// <param name="Keys">A name has one character for each byte. The value is the wall time at which the key's old value would end without the wipe too,
-/// because a client has since deleted it, replaced it, or given it a TTL.</param>
+/// <param name="Keys">A name has one character for each byte.</param>
 /// <param name="Wipes">The later wipes of a part of these keys, such as the sessions of one user.</param>
-internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), long> Keys, WipeSet Wipes)
+internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), LaterKey> Keys, WipeSet Wipes)
 {
-    /// <summary>The time of a key whose later writes do not end its old value.</summary>
-    public const long Never = long.MaxValue;
+    /// <returns>Null: no client has touched the key.</returns>
+    public LaterKey? Of(int database, ReadOnlySpan<byte> key) => Wipes.Deletes(database, key) ? new LaterKey(new Lifetime(SetAtMs: 0, EndMs: 0), HasOtherWrite: false)
+        : Keys.Count > 0 && Keys.TryGetValue((database, Encoding.Latin1.GetString(key)), out var known) ? known : null;
+}
 
-    /// <returns>As a value of <see cref="Keys"/>; null: no client has touched the key.</returns>
-    public long? EndOf(int database, ReadOnlySpan<byte> key) =>
-        Wipes.Deletes(database, key) ? 0 : Keys.Count > 0 && Keys.TryGetValue((database, Encoding.Latin1.GetString(key)), out var endMs) ? endMs : null;
+/// <summary>The writes to one key after a wipe.</summary>
+/// <param name="Lifetime">Null: they leave the old value's TTL as it was.</param>
+/// <param name="HasOtherWrite">One of them, such as an HDEL, would have changed the old value, and a restore does not repeat it.</param>
+internal readonly record struct LaterKey(Lifetime? Lifetime, bool HasOtherWrite);
+
+/// <summary>The end that clients have given a lost key's old value, by deleting it, replacing it, or setting its TTL. Both times are wall times.</summary>
+/// <param name="SetAtMs">The first such write. A value whose own TTL had run out by then stays expired.</param>
+internal readonly record struct Lifetime(long SetAtMs, long EndMs)
+{
+    /// <summary>The end after a PERSIST.</summary>
+    public const long Never = long.MaxValue;
 }

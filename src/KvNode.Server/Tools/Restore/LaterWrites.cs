@@ -17,7 +17,7 @@ namespace KvNode.Server.Tools;
 internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, long startMs, TextWriter output)
 {
     // The memory that a key takes in a set, beside its name.
-    private const int KeyOverheadBytes = 64;
+    private const int KeyOverheadBytes = 88;
 
     private readonly RecentWipes _recent = new(order.Rules.Only);
     private readonly byte[][] _excepted = [.. order.Rules.Except.Select(Encoding.UTF8.GetBytes)];
@@ -25,8 +25,8 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     private readonly Dictionary<int, Wipe> _lastWipes = [];
     private readonly List<string> _blindSpots = [];
 
-    // The keys that were written after a wipe, and the time from which each would be gone without that wipe too.
-    private readonly Dictionary<(int Database, string Key), long> _changed = [];
+    // The keys that were written after a wipe.
+    private readonly Dictionary<(int Database, string Key), LaterKey> _changed = [];
 
     // The wipes that clients have sent to any shard. A slot may move on to a shard whose own log lacks them.
     private readonly WipeSet _sentWipes = new();
@@ -34,9 +34,6 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     // The later wipes of a part of the keys, which the restore does not undo.
     private readonly WipeSet _keptWipes = new();
     private long _changedBytes;
-
-    /// <summary>The deletion that the restore undoes, after <see cref="Report"/>. Null: the log has none.</summary>
-    public Wipe? Accident { get; private set; }
 
     public void Read(List<LaterLog> logs)
     {
@@ -63,6 +60,9 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         }
     }
 
+    /// <returns>The deletion that the restore undoes. Null: the log has none.</returns>
+    public Wipe? FindAccident(IReadOnlySet<int> databases) => FirstWipesIn(databases).Parts is [var (first, _), ..] ? first : null;
+
     /// <summary>Prints what the later writes mean for the restore, and refuses a time that is too early.</summary>
     /// <param name="databases">The databases in which the restored state has chosen keys.</param>
     /// <exception cref="MomentNotFoundException">A real run would put back older values, which a second run then keeps.</exception>
@@ -74,16 +74,12 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             output.WriteLine($"WARNING: {spot}. The tool knows no deletion beyond that point");
         }
 
-        // A flush of another application's database is not the accident.
-        var parts = _shards.SelectMany(static shard => shard.FirstWipes.Values).OrderBy(static part => part.Wipe.WallMs).ToList();
-        HashSet<int> used = [Wipe.AllDatabases, .. databases, .. parts.Where(static part => part.Before.Count > 0).Select(static part => part.Wipe.Database)];
-        _ = parts.RemoveAll(part => !used.Contains(part.Wipe.Database));
+        var (parts, used) = FirstWipesIn(databases);
         if (parts is not [var (first, _), ..])
         {
             return null;
         }
 
-        Accident = first;
         var endMs = first.WallMs + Limits.WipeSpanMilliseconds;
         var missed = parts.Where(part => RecentWipes.AreAlike(part.Wipe, first) && part.Wipe.Database == first.Database && part.Wipe.WallMs <= endMs)
             .Select(static part => part.Before).Aggregate(Writes.None, Writes.Sum);
@@ -123,44 +119,12 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         _ => null,
     };
 
-    /// <summary>The time at which the command ends any value that its keys have, whatever that is.</summary>
-    /// <returns><see cref="LaterChanges.Never"/> for a command that may keep the value.</returns>
-    private static long EndOfOldValue(CommandSpec row, CommandArgs args, long wallMs)
+    /// <returns>The first wipes of the shards by their time, and the databases that count. A flush of another application's database is not the accident.</returns>
+    private (List<(Wipe Wipe, Writes Before)> Parts, HashSet<int> Used) FirstWipesIn(IReadOnlySet<int> databases)
     {
-        var endMs = (row.Name, args.Count) switch
-        {
-            ("DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET", _) or ("DELEX", 2) => wallMs,
-            ("SET", _) when HasNoCondition(args) => wallMs,
-            ("GETEX", 4) => Deadline(Encoding.Latin1.GetString(args[2]).ToUpperInvariant(), args[3], wallMs),
-            (_, 3) => Deadline(row.Name, args[2], wallMs),
-            _ => null,
-        };
-        return endMs is { } known ? long.CreateSaturating(known) : LaterChanges.Never;
-    }
-
-    /// <param name="word">A command, or an option of GETEX.</param>
-    /// <returns>Null: the word sets no TTL.</returns>
-    private static double? Deadline(string word, ReadOnlySpan<byte> number, long wallMs) => !long.TryParse(number, CultureInfo.InvariantCulture, out var time) ? null : word switch
-    {
-        "EXPIRE" or "EX" => wallMs + (time * 1000.0),
-        "PEXPIRE" or "PX" => wallMs + (double)time,
-        "EXPIREAT" or "EXAT" => time * 1000.0,
-        "PEXPIREAT" or "PXAT" => time,
-        _ => null,
-    };
-
-    private static bool HasNoCondition(CommandArgs args)
-    {
-        // A condition might have kept the old value.
-        for (var at = 3; at < args.Count; at++)
-        {
-            if (Encoding.Latin1.GetString(args[at]).ToUpperInvariant() is "NX" or "XX" or ['I', 'F', ..])
-            {
-                return false;
-            }
-        }
-
-        return true;
+        var parts = _shards.SelectMany(static shard => shard.FirstWipes.Values).OrderBy(static part => part.Wipe.WallMs).ToList();
+        HashSet<int> used = [Wipe.AllDatabases, .. databases, .. parts.Where(static part => part.Before.Count > 0).Select(static part => part.Wipe.Database)];
+        return (parts.FindAll(part => used.Contains(part.Wipe.Database)), used);
     }
 
     /// <summary>The restore does not need the later entries, so one that cannot be read does not stop it.</summary>
@@ -201,14 +165,8 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                 var isWiped = shard.Wiped.Deletes(database, args[at]) || _sentWipes.Deletes(database, args[at], wallMs - Limits.WipeSpanMilliseconds);
                 if ((isAfterWipe || isWiped) && _changedBytes <= Limits.LaterKeysBytesMax)
                 {
-                    ref var endMs = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
-
-                    // Until the value has ended, the last write decides. It may have renewed the TTL.
-                    if (!isKnown || endMs > wallMs)
-                    {
-                        endMs = isWiped ? EndOfOldValue(row, args, wallMs) : LaterChanges.Never;
-                    }
-
+                    ref var later = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
+                    later = isWiped ? LostKeyWrites.Follow(later, row, args, wallMs) : later with { HasOtherWrite = true };
                     _changedBytes += isKnown ? 0 : KeyOverheadBytes + (sizeof(char) * args[at].Length);
                 }
             }

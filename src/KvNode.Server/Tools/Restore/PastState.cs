@@ -52,13 +52,12 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     {
         var later = new LaterWrites(order, isChosen, startMs, output);
         later.Read([.. _logs, .. LogsOfAddedShards()]);
-        var changes = later.Report(databases);
-        if (DescribeLastWipe(later.Accident) is { } last)
+        if (DescribeLastWipe(later.FindAccident(databases)) is { } last)
         {
             output.WriteLine($"WARNING: {last}");
         }
 
-        return changes;
+        return later.Report(databases);
     }
 
     public void Visit(Action<Store, SlotSet> read)
