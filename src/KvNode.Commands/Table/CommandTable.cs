@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Help;
@@ -217,14 +218,13 @@ internal sealed class CommandTable
         return target > 0;
     }
 
-    private static bool FitsLimits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax)
-    {
-        // No argument is longer than the whole: one comparison clears nearly every command.
-        if (args.Raw.Length <= StoreLimits.KeyBytesMax && args.Raw.Length <= valueBytesMax)
-        {
-            return true;
-        }
+    /// <remarks>No argument is longer than the whole, so two comparisons clear nearly every command.</remarks>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static bool FitsLimits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax) =>
+        (args.Raw.Length <= StoreLimits.KeyBytesMax && args.Raw.Length <= valueBytesMax) || EachArgumentFits(spec, args, reply, valueBytesMax);
 
+    private static bool EachArgumentFits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax)
+    {
         if (HasLongKey(spec, args))
         {
             return reply.Refuse(RespError.KeyTooLong);

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Users;
@@ -15,6 +16,7 @@ internal sealed class ColdCheck : RareCheck, IWait
 
     public bool EndsBarrier => false;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Store.HasColdPages;
 
     public override Turn Run(ref Pass pass, CheckedCall call)

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Users;
@@ -11,6 +12,7 @@ namespace KvNode.Server.Sessions;
 /// slow down the node. The check sees only the key's own record. A script, a transaction and a write that meets a damaged item still fail in the apply.</remarks>
 internal sealed class DamageCheck : RareCheck
 {
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Executor.HasRefusedWrites;
 
     public override Turn Run(ref Pass pass, CheckedCall call)

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -13,6 +14,7 @@ internal sealed class DisputeCheck : RareCheck
     private static ReadOnlySpan<byte> Error =>
         "CORRUPT this member differs from the leader in keys that the command may need, and no majority says which is right. Use the leader"u8;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Node.Health is { Disputes.IsEmpty: false };
 
     public override Turn Run(ref Pass pass, CheckedCall call)

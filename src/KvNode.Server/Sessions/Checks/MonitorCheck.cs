@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Observers;
@@ -11,6 +12,7 @@ internal sealed class MonitorCheck : RareCheck
 {
     public override bool Supervises => true;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Node.Monitors.Any;
 
     public override Turn Run(ref Pass pass, CheckedCall call)

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
@@ -10,6 +11,7 @@ internal sealed class MovesCheck : RareCheck, IWait
 {
     public bool EndsBarrier => false;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Waiting.HasMoves;
 
     public override Turn Run(ref Pass pass, CheckedCall call)

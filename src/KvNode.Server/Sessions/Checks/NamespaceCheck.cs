@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;
@@ -38,6 +39,7 @@ internal sealed class NamespaceCheck : RareCheck, IWait
         return FullNamespaces.LogForm(form is null ? args : CommandReader.Parse(form), allowance, names);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Stats.Settings.Namespaces.HasLimits && session.Services.Node.SizeLimits is { AreNamespacesTight: true };
 
     public override Turn Run(ref Pass pass, CheckedCall call)

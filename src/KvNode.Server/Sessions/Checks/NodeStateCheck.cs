@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -14,6 +15,7 @@ internal sealed class NodeStateCheck : RareCheck, IWait
     // The size may depend on a later entry, such as an eviction.
     public bool EndsBarrier => true;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session)
     {
         var services = session.Services;

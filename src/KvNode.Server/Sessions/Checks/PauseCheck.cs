@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -12,6 +13,7 @@ internal sealed class PauseCheck : RareCheck, IWait
 
     public bool EndsBarrier => true;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Node.Pause.IsOn && !session.Services.IsSentinelPort;
 
     public override Turn Run(ref Pass pass, CheckedCall call)

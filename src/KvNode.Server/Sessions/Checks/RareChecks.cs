@@ -6,27 +6,41 @@ namespace KvNode.Server.Sessions;
 /// So a pass asks each check once, and notes the answers as bits. A GET then pays one comparison for all of them, however many there are.</summary>
 internal static class RareChecks
 {
+    private static readonly StartupCheck Startup = new();
+    private static readonly RenameCheck Rename = new();
+    private static readonly ColdCheck Cold = new();
+    private static readonly UnknownPauseCheck UnknownPause = new();
+    private static readonly PauseCheck Pause = new();
+    private static readonly NodeStateCheck NodeState = new();
+    private static readonly NamespaceCheck Namespace = new();
+    private static readonly ReplicationCheck Replication = new();
+    private static readonly MovesCheck Moves = new();
+    private static readonly DamageCheck Damage = new();
+    private static readonly DisputeCheck Dispute = new();
+    private static readonly ReplyModeCheck ReplyMode = new();
+    private static readonly MonitorCheck Monitor = new();
+
     /// <summary>In the order in which a command meets them.</summary>
     private static readonly RareCheck[] All =
     [
         // These two see the name that the client has sent.
-        new StartupCheck(),
-        new RenameCheck(),
+        Startup,
+        Rename,
 
         // A check that may hold a command belongs into this group.
-        new ColdCheck(),
-        new UnknownPauseCheck(),
-        new PauseCheck(),
-        new NodeStateCheck(),
-        new NamespaceCheck(),
-        new ReplicationCheck(),
-        new MovesCheck(),
-        new DamageCheck(),
-        new DisputeCheck(),
+        Cold,
+        UnknownPause,
+        Pause,
+        NodeState,
+        Namespace,
+        Replication,
+        Moves,
+        Damage,
+        Dispute,
 
         // These two take the command as begun, so none behind them may hold it: CLIENT REPLY SKIP would drop another reply.
-        new ReplyModeCheck(),
-        new MonitorCheck(),
+        ReplyMode,
+        Monitor,
     ];
 
     private static readonly uint Supervising = BitsOf(static check => check.Supervises);
@@ -41,16 +55,22 @@ internal static class RareChecks
     /// <summary>Finds the checks that are on for this pass.</summary>
     public static void Begin(ref Pass pass)
     {
-        var all = All;
+        // These calls are inlined. A loop of virtual calls over the list would cost a single SET over one percent.
+        var session = pass.Session;
         var checks = 0u;
-        for (var i = 0; i < all.Length; i++)
-        {
-            if (all[i].IsOn(pass.Session))
-            {
-                checks |= 1u << i;
-            }
-        }
-
+        checks |= Startup.IsOn(session) ? BitOfCheck(Startup) : 0;
+        checks |= Rename.IsOn(session) ? BitOfCheck(Rename) : 0;
+        checks |= Cold.IsOn(session) ? BitOfCheck(Cold) : 0;
+        checks |= UnknownPause.IsOn(session) ? BitOfCheck(UnknownPause) : 0;
+        checks |= Pause.IsOn(session) ? BitOfCheck(Pause) : 0;
+        checks |= NodeState.IsOn(session) ? BitOfCheck(NodeState) : 0;
+        checks |= Namespace.IsOn(session) ? BitOfCheck(Namespace) : 0;
+        checks |= Replication.IsOn(session) ? BitOfCheck(Replication) : 0;
+        checks |= Moves.IsOn(session) ? BitOfCheck(Moves) : 0;
+        checks |= Damage.IsOn(session) ? BitOfCheck(Damage) : 0;
+        checks |= Dispute.IsOn(session) ? BitOfCheck(Dispute) : 0;
+        checks |= ReplyMode.IsOn(session) ? BitOfCheck(ReplyMode) : 0;
+        checks |= Monitor.IsOn(session) ? BitOfCheck(Monitor) : 0;
         pass.Checks = checks;
         pass.IsSupervised = checks != 0 && (checks & Supervising) != 0;
     }
@@ -79,7 +99,9 @@ internal static class RareChecks
     }
 
     /// <summary>0 for a wait that is no check.</summary>
-    public static uint BitOf(IWait wait) => Array.IndexOf(All, wait as RareCheck) is >= 0 and var position ? 1u << position : 0;
+    public static uint BitOf(IWait wait) => BitOfCheck(wait as RareCheck);
+
+    private static uint BitOfCheck(RareCheck? check) => Array.IndexOf(All, check) is >= 0 and var position ? 1u << position : 0;
 
     private static uint BitsOf(Func<RareCheck, bool> holds)
     {

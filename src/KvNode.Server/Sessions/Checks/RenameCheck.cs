@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
@@ -7,6 +8,7 @@ namespace KvNode.Server.Sessions;
 internal sealed class RenameCheck : RareCheck
 {
     /// <summary>A front translates the names itself.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) =>
         session.Services.Executor.State.ClientRenames is not null && !session.Services.IsSentinelPort && session.Connection.Channel is null;
 

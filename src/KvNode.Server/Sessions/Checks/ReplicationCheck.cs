@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -10,6 +11,7 @@ internal sealed class ReplicationCheck : RareCheck, IWait
 {
     public bool EndsBarrier => false;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Replication is { MayRefuse: true } && !session.Services.IsSentinelPort;
 
     public override Turn Run(ref Pass pass, CheckedCall call)

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 
 namespace KvNode.Server.Sessions;
@@ -9,6 +10,7 @@ internal sealed class ReplyModeCheck : RareCheck
 {
     public override bool Supervises => true;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => !session.Client.WantsReplies || session.Client.IsTracking;
 
     public override Turn Run(ref Pass pass, CheckedCall call)

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
@@ -9,6 +10,7 @@ internal sealed class StartupCheck : RareCheck, IWait
 {
     public bool EndsBarrier => false;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => !session.Services.Startup.IsOpen || session.IsTurnedAway;
 
     public override Turn Run(ref Pass pass, CheckedCall call)

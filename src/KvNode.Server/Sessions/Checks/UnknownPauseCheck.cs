@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -11,6 +12,7 @@ internal sealed class UnknownPauseCheck : RareCheck, IWait
 {
     public bool EndsBarrier => false;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public override bool IsOn(Session session) => session.Services.Node.ClusterPause is { IsKnown: false } && !session.Services.IsSentinelPort;
 
     public override Turn Run(ref Pass pass, CheckedCall call)
