@@ -266,7 +266,7 @@ internal static class Limits
     public const int WipeSpanMilliseconds = 2000;
 
     /// <summary><c>kvnode restore --into</c> spends so much memory on the names of the keys that clients have written after a deletion. That is about two million.</summary>
-    public const long LaterKeysBytesMax = 256L * MiB;
+    public const long LaterKeysBytesMax = 384L * MiB;
 
     /// <summary><c>kvnode restore --into</c> expects a replayed log to grow a store by its own length, but at most by this or by the size of the backup.
     /// A longer log mostly overwrites keys.</summary>

@@ -337,9 +337,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                         ScriptClient = Watch.Client,
                         IsInScript = true,
                     };
-                    state.Writing?.Invoke(_writes, write, args);
                     _reply.BeginWrite();
                     RunWrite(write, ref writing);
+                    state.Journal?.Add(_writes, write, args, _reply, replyAt: 0);
                     _ = _reply.TryEndWrite();
                     if (write.Flags.HasFlag(CommandFlags.PubSub))
                     {

@@ -195,6 +195,7 @@ internal sealed class ScriptRunner : IFeature
         var database = view.Database;
         host.Mark = writes?.Mark() ?? default;
         var messages = channels?.Mark() ?? 0;
+        var journaled = _state.Journal?.Count ?? 0;
         host.Caching = TrackedReads.CallerOf(reply);
         host.Caching?.BeginScript(view, keys);
         var outcome = NameLimitOfUser(script.Run(host, keys, arguments, settings), ofCluster, user);
@@ -211,6 +212,7 @@ internal sealed class ScriptRunner : IFeature
             if (writes is not null)
             {
                 _state.HasRolledBack = true;
+                _state.Journal?.UndoTo(journaled);
             }
         }
         else if (writes is not null)

@@ -503,7 +503,6 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             return;
         }
 
-        State.Writing?.Invoke(view, command, args);
         var cx = new WriteContext(args, view, reply, State, Channels, Stats, level, scriptBudget);
         if (view.KeyWatcher is not null)
         {
@@ -518,6 +517,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         (view.IsWriting, reply.FollowsRedis70) = (true, level < ClusterLevel.Second);
         Stats.HotKeys?.BeginCall();
         Load += RunAndMeasure(command, ref cx);
+        State.Journal?.Add(view, command, args, reply, replyAt);
         Stats.HotKeys?.EndWrite(command, args, replies, reply.Length - replyAt);
         (view.IsWriting, reply.FollowsRedis70) = (false, false);
         if (Channels.Mark() != messages)

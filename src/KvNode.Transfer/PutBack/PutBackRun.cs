@@ -36,7 +36,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         // A time that is far too early has no key at all, and the warning then names the right one.
         var later = past.ReadLaterWrites(_rules.Keys.Has, databases, startMs);
         RequireKeys(total, unmatched);
-        _tally.Begin(total, later is null ? null : later with { Keys = AtTarget(later.Keys) }, target.NowMs);
+        _tally.Begin(total, later is null ? null : later with { Keys = AtTarget(later.Keys) });
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
         try
         {

@@ -38,7 +38,6 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     private readonly List<string> _changedExamples = [];
     private long _changed;
     private LaterChanges? _later;
-    private long _begunMs;
 
     // The number of all keys; 0 while the state is being built.
     private long _expected;
@@ -58,19 +57,15 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     public static string Keys(long count) => string.Create(CultureInfo.InvariantCulture, $"{count:n0} {(count == 1 ? "key" : "keys")}");
 
     /// <param name="later">Its keys have their names and databases at the target.</param>
-    public void Begin(long expected, LaterChanges? later, long nowMs) => (_expected, _later, _begunMs) = (expected, later, nowMs);
+    public void Begin(long expected, LaterChanges? later) => (_expected, _later) = (expected, later);
 
     /// <summary>A client's later deletion is a newer write too, so only <c>--replace</c> undoes it.</summary>
-    public bool StaysAway(int database, ReadOnlySpan<byte> key) => LifetimeOf(database, key)?.EndMs <= _begunMs;
-
     /// <returns>Null: the key keeps its own TTL.</returns>
     public Lifetime? LifetimeOf(int database, ReadOnlySpan<byte> key) => order.Replaces ? null : _later?.Of(database, key)?.Lifetime;
 
-    /// <param name="outcome">For a key that <see cref="StaysAway"/>, <see cref="KeyOutcome.Written"/> only says that it is missing.</param>
     /// <param name="reason">The target's error.</param>
     public void Add(KeyOutcome outcome, int database, ReadOnlySpan<byte> key, string? reason = null)
     {
-        outcome = outcome == KeyOutcome.Written && StaysAway(database, key) ? KeyOutcome.Superseded : outcome;
         Total++;
         if (++_counts[(int)outcome] <= TransferLimits.PutBackShownKeysMax)
         {

@@ -16,6 +16,9 @@ internal sealed record Request(byte[] Key, byte[] Commands, int Count = 1)
     /// <summary>False: a second run would do harm. If nobody knows whether the request has run, it gets <see cref="PutBackTarget.Unknown"/>.</summary>
     public bool IsRepeatable { get; init; } = true;
 
+    /// <summary>The key's outcome if the target lacks it.</summary>
+    public KeyOutcome IfMissing { get; init; } = KeyOutcome.Written;
+
     /// <summary>The first error, or else the reply to the last command. Null: there is none yet.</summary>
     public ServerReply? Reply { get; set; }
 

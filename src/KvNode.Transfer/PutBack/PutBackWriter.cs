@@ -45,13 +45,17 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         {
             tally.Add(KeyOutcome.Feed, database, name);
         }
-        else if (order.IsDryRun || tally.StaysAway(database, name))
+        else if (ExpiryOf(view, info, name) is var expiry && earlier is not null && expiry != 0 && expiry <= target.NowMs)
+        {
+            Queue(Exists(name) with { IfMissing = expiry == OwnEndOf(view, info) ? KeyOutcome.Expired : KeyOutcome.Superseded });
+        }
+        else if (order.IsDryRun)
         {
             Queue(Exists(name));
         }
         else if (TryDump(view, key, info.Kind))
         {
-            var time = CommandNumbers.Text(ExpiryOf(view, info, name));
+            var time = CommandNumbers.Text(expiry);
             byte[][] words = [[.. "RESTORE"u8], name, time, _payload.Written.ToArray(), [.. "ABSTTL"u8]];
             Queue(new Request(name, CommandArgs.Encode(order.Replaces ? [.. words, [.. "REPLACE"u8]] : words)));
         }
@@ -73,7 +77,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
             // Also after a failure, the report counts each key that has its answer.
             foreach (var request in _batch.Where(static request => request.Reply is { } reply && !IsFinal(reply)))
             {
-                Count(request.Key, request.Reply!, existingIs: "1");
+                Count(request.Key, request.Reply!, existingIs: "1", request.IfMissing);
             }
         }
 
@@ -84,21 +88,22 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
 
     private static Request Exists(byte[] name) => new(name, CommandArgs.Encode([.. "EXISTS"u8], name));
 
+    private static long OwnEndOf(StoreReadView view, in KeyInfo info) => info.ExpireAtMs == 0 ? Lifetime.Never : view.ClockOffset.ToWall(info.ExpireAtMs);
+
     private static bool IsFinal(ServerReply reply) => reply.IsError && TargetError.KindOf(reply.ToString()) is TargetErrorKind.Final or TargetErrorKind.Elsewhere;
 
     /// <summary>A RESTORE with a time in the past would bring nothing, and with REPLACE it would delete the newer key.</summary>
     private bool IsAlive(StoreReadView view, byte[] key, byte[] name, out KeyInfo info)
     {
-        view.ShowTime(view.ClockOffset.FromWall(tally.LifetimeOf(_database, name)?.SetAtMs ?? target.NowMs));
+        view.ShowTime(view.ClockOffset.FromWall(tally.LifetimeOf(_database, name)?.AliveAtMs ?? target.NowMs));
         return view.TryGetInfo(key, out info);
     }
 
     /// <returns>The wall time; 0: never.</returns>
-    private long ExpiryOf(StoreReadView view, in KeyInfo info, byte[] name) => tally.LifetimeOf(_database, name) switch
+    private long ExpiryOf(StoreReadView view, in KeyInfo info, byte[] name) => (tally.LifetimeOf(_database, name) ?? Lifetime.Unchanged).EndOf(OwnEndOf(view, info)) switch
     {
-        { EndMs: Lifetime.Never } => 0,
-        { EndMs: var endMs } => endMs,
-        null => info.ExpireAtMs == 0 ? 0 : view.ClockOffset.ToWall(info.ExpireAtMs),
+        Lifetime.Never => 0,
+        var endMs => Math.Max(endMs, 1),
     };
 
     private void Queue(Request request)
@@ -168,7 +173,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
     }
 
     /// <param name="existingIs">The number by which the command says that the target has the key.</param>
-    private void Count(byte[] name, ServerReply reply, string existingIs)
+    private void Count(byte[] name, ServerReply reply, string existingIs, KeyOutcome ifMissing = KeyOutcome.Written)
     {
         var text = reply.ToString();
         if (text == existingIs || text.StartsWith("BUSYKEY", StringComparison.Ordinal))
@@ -177,7 +182,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         }
         else
         {
-            tally.Add(reply.IsError ? KeyOutcome.Refused : KeyOutcome.Written, _database, name, reply.IsError ? text : null);
+            tally.Add(reply.IsError ? KeyOutcome.Refused : ifMissing, _database, name, reply.IsError ? text : null);
         }
     }
 

@@ -173,21 +173,21 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         client.Expect("MSET shop:a 1 shop:b 1", "+OK");
         var early = PutBackRig.Now(client);
 
-        // Only the last two commands concern the chosen keys.
+        // Only the last two commands and the PDEL of shop:none: concern the chosen keys.
         client.Expect("SELECT 5; FLUSHDB; SELECT 0; PDEL shop:tmp:*; PDEL shop:none:*; SET shop:tmp:a 1; SET other 2; MSET shop:c 1 shop:d 1; SET shop:e 1", "+OK +OK +OK :0 :0 +OK +OK +OK +OK");
         _ = PutBackRig.Now(client);
         client.Expect("PDEL shop:*; DEL shop:a; SET shop:b new PX 1; SET shop:c new; SELECT 5; DEL shop:d; SELECT 0", ":6 :0 +OK +OK +OK :0 +OK");
-        client.Expect("EXPIRE shop:e 100 GT; SET shop:e new XX", ":0 nil");
+        client.Expect("SET shop:e new XX", "nil");
         client.Until("EXISTS shop:b", ":0");
         PutBackRig.AwaitArchive(client);
 
         var warned = PutBack(0, "--to-time", early, "--dry-run");
-        Assert.Matches(@"too early to undo the PDEL 'shop:\*' of .*: it leaves out 2 writes", warned);
+        Assert.Matches(@"too early to undo the PDEL 'shop:\*' of .*: it leaves out 3 writes .*, such as the PDEL 'shop:none:\*' of", warned);
         Assert.Contains("nothing was put back", PutBack(ExitCodes.NoInput, "--to-time", early), StringComparison.Ordinal);
         Assert.Contains("2 keys were put back", PutBack(0, "--to-time", early, "--allow-early", "--rename", "shop:=early:"), StringComparison.Ordinal);
         client.Expect("KEYS shop:*; KEYS early:*", "['shop:c'] ['early:a', 'early:b']");
         var time = warned.Split("use --to-time ")[1].Split('\n')[0];
-        Assert.Contains($"3 writes to these keys before that deletion. To include them, use --to-time {time}", PutBack(ExitCodes.NoInput, "--to-time", empty), StringComparison.Ordinal);
+        Assert.Matches($"4 writes to these keys before that deletion.* To include them, use --to-time {time}", PutBack(ExitCodes.NoInput, "--to-time", empty));
         Assert.Matches($"--to-time is missing.* use --to-time {time}", PutBack(ExitCodes.NoInput));
         Assert.Contains("0 keys were put back, 1 exists", PutBack(0, "--to-end"), StringComparison.Ordinal);
 
@@ -269,17 +269,92 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         var time = "";
         RedisServers.Until(() =>
         {
-            client.ExpectMatch("MSETEX 5 shop:slid 1 shop:kept 1 shop:idle 1 shop:late 1 clock 1 PX 3000; SET shop:zero 1", @"\+OK$");
+            client.ExpectMatch("MSETEX 8 shop:gt 1 shop:xx 1 shop:nx 1 shop:slid 1 shop:kept 1 shop:idle 1 shop:late 1 clock 1 PX 3000; SET shop:zero 1", @"\+OK$");
             time = PutBackRig.Now(client);
             client.ExpectMatch($"PDEL shop:*; GETEX shop:slid PXAT {Far}; GETEX shop:slid; PERSIST shop:kept; GETEX shop:zero EX 0", "^:");
+            client.Expect($"PEXPIREAT shop:gt {Far} GT; PEXPIREAT shop:xx {Far} XX; PEXPIREAT shop:nx {Far} NX; PEXPIRE shop:late 1 GT", ":0 :0 :0 :0");
             return client.Text("EXISTS", "clock") == ":1";
         });
         client.Until("EXISTS clock", ":0");
         client.Expect("PERSIST shop:late", ":0");
         PutBackRig.AwaitArchive(client);
         var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
-        Assert.Contains("3 keys were put back, 0 exist and stay, 2 have expired.", output, StringComparison.Ordinal);
+        Assert.Contains("5 keys were put back, 0 exist and stay, 3 have expired.", output, StringComparison.Ordinal);
         client.Expect("PEXPIRETIME shop:slid; PEXPIRETIME shop:kept; PEXPIRETIME shop:zero", $":{Far} :-1 :-1");
+        client.Expect("PEXPIRETIME shop:gt; PEXPIRETIME shop:xx", $":{Far} :{Far}");
+    }
+
+    [Fact]
+    public void AWriteThatHasFailedOrWasTakenBackKeepsNoKeyAway()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("MSET shop:a 1 shop:b 1 shop:c 1 shop:d 1 shop:e 1 shop:f 1 shop:g 1 shop:h 1 shop:deleted 1; CONFIG SET work-budget 50", "+OK +OK");
+        PutBackRig.AwaitArchive(client);
+        var time = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*", ":9");
+        PutBackRig.AwaitArchive(client);
+        foreach (var command in (string[])["SETEX shop:a 0 v", "SET shop:b v EX 0", "SET shop:c v EX abc", "EXPIRE shop:d 0 SOON", "EXPIRE shop:d -9223372036854775807"])
+        {
+            client.ExpectMatch(command, "^-ERR");
+        }
+
+        client.ExpectMatch("MULTI; PSETEX shop:e -1 v; EXEC", "-ERR invalid expire time");
+        Assert.True(client.Call("EVAL", "redis.pcall('SETEX', KEYS[1], 0, 'v') redis.call('DEL', KEYS[2]) error('late')", 2, "shop:f", "shop:deleted").IsError);
+        Assert.True(client.Call("EVAL", "redis.call('DEL', KEYS[1]) while true do end", 1, "shop:g").IsError);
+        client.ExpectMatch("MULTI; DEL shop:h; SETRANGE other 400000000 x; COPY other copy; EXEC", "work-budget");
+        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        Assert.Contains("8 keys were put back, 0 exist and stay, 0 have expired, 1 stays deleted.", output, StringComparison.Ordinal);
+        Assert.DoesNotContain("WARNING", output, StringComparison.Ordinal);
+        client.Expect("EXISTS shop:deleted; DBSIZE", ":0 :8");
+    }
+
+    /// <summary>Each lost key has a twin that gets the same commands, so the server itself tells the right expiry time.</summary>
+    [Fact]
+    public void AKeyComesBackWithTheTtlThatItWouldHaveWithoutTheAccident()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        var (random, keys) = (new Random(1), Enumerable.Range(0, 200).ToList());
+        string[] conditions = ["", "NX", "XX", "gt", "GT", "LT", "XX GT", "XX LT"];
+        keys.ForEach(key => SendToBoth(key, key % 4 == 0 ? "SET @ 1" : $"SET @ 1 PXAT {NextTime()}"));
+        PutBackRig.AwaitArchive(client);
+        var time = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*", ":200");
+        PutBackRig.AwaitArchive(client);
+        foreach (var key in keys.SelectMany(key => Enumerable.Repeat(key, 1 + random.Next(4))))
+        {
+            SendToBoth(key, random.Next(12) == 0 ? "PERSIST @" : $"PEXPIREAT @ {(random.Next(8) == 0 ? 1 : NextTime())} {conditions[random.Next(conditions.Length)]}".TrimEnd());
+        }
+
+        Assert.DoesNotContain("WARNING", _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time), StringComparison.Ordinal);
+        Assert.Equal(keys.Select(key => client.Text("PEXPIRETIME", $"twin:{key}")), keys.Select(key => client.Text("PEXPIRETIME", $"shop:{key}")));
+
+        long NextTime() => long.Parse(Far, CultureInfo.InvariantCulture) + random.Next(6);
+
+        void SendToBoth(int key, string command) =>
+            client.ExpectMatch($"{command.Replace("@", $"shop:{key}", StringComparison.Ordinal)}; {command.Replace("@", $"twin:{key}", StringComparison.Ordinal)}", "^[+:]");
+    }
+
+    [Fact]
+    public void ASecondRunDoesNotRefillAQueueThatWasEmptiedAfterTheFirst()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect($"RPUSH shop:jobs a; RPUSH shop:long {new string('x', 600_000)}; SET shop:plain 1", ":1 :1 +OK");
+        PutBackRig.AwaitArchive(client);
+        var time = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*; LPOP shop:jobs", ":3 nil");
+        PutBackRig.AwaitArchive(client);
+        Assert.Contains("3 keys were put back", PutBack(), StringComparison.Ordinal);
+        client.Expect("LPOP shop:jobs; LTRIM shop:long 1 0", "'a' +OK");
+        Assert.Contains("0 keys were put back, 1 exists and stays, 0 have expired, 2 stay deleted.", PutBack(), StringComparison.Ordinal);
+
+        // The operator clears the way, and begins again.
+        client.Expect("PDEL shop:*", ":1");
+        Assert.Contains("3 keys were put back", PutBack(), StringComparison.Ordinal);
+
+        string PutBack() => _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
     }
 
     [Fact]

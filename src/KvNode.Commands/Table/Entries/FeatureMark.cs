@@ -13,6 +13,7 @@ internal readonly struct FeatureMark(ClusterState state, Channels channels)
     private readonly int _messages = channels.Mark();
     private readonly TrackingMark _tracked = channels.Tracking.Mark();
     private readonly bool _wasStreamWhole = state.Sink is { IsBroken: false };
+    private readonly int _journaled = state.Journal?.Count ?? 0;
 
     /// <summary>Takes back the writes, and all that would follow from them.</summary>
     /// <param name="writes">Null: those of the view's step.</param>
@@ -38,6 +39,7 @@ internal readonly struct FeatureMark(ClusterState state, Channels channels)
             view.UndoStep();
         }
 
+        state.Journal?.UndoTo(_journaled);
         channels.UndoTo(_messages);
         channels.Tracking.UndoTo(_tracked);
         foreach (var feature in state.Features)

@@ -135,8 +135,8 @@ internal sealed class ClusterState
     /// <summary>Hears of each PDEL and flush. Only a restore listens.</summary>
     public Action<Wipe>? Wiping { get; set; }
 
-    /// <summary>Hears of each write that is about to run, also within a transaction or a script. Only a restore listens.</summary>
-    public Action<WriteView, CommandSpec, CommandArgs>? Writing { get; set; }
+    /// <summary>Null, except in a restore.</summary>
+    public WriteJournal? Journal { get; set; }
 
     /// <summary>Hears the name of a key that <c>ts-compaction-policy</c> could not create, because it exists. Apply thread.</summary>
     public Action<byte[]>? PolicyRuleSkipped { get; set; }

@@ -49,19 +49,21 @@ internal interface IPastState
 internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), LaterKey> Keys, WipeSet Wipes)
 {
     /// <returns>Null: no client has touched the key.</returns>
-    public LaterKey? Of(int database, ReadOnlySpan<byte> key) => Wipes.Deletes(database, key) ? new LaterKey(new Lifetime(SetAtMs: 0, EndMs: 0), HasOtherWrite: false)
+    public LaterKey? Of(int database, ReadOnlySpan<byte> key) => Wipes.Deletes(database, key) ? new LaterKey(Lifetime.Deleted, HasOtherWrite: false)
         : Keys.Count > 0 && Keys.TryGetValue((database, Encoding.Latin1.GetString(key)), out var known) ? known : null;
 }
 
 /// <summary>The writes to one key after a wipe.</summary>
 /// <param name="Lifetime">Null: they leave the old value's TTL as it was.</param>
 /// <param name="HasOtherWrite">One of them, such as an HDEL, would have changed the old value, and a restore does not repeat it.</param>
-internal readonly record struct LaterKey(Lifetime? Lifetime, bool HasOtherWrite);
-
-/// <summary>The end that clients have given a lost key's old value, by deleting it, replacing it, or setting its TTL. Both times are wall times.</summary>
-/// <param name="SetAtMs">The first such write. A value whose own TTL had run out by then stays expired.</param>
-internal readonly record struct Lifetime(long SetAtMs, long EndMs)
+internal readonly record struct LaterKey(Lifetime? Lifetime, bool HasOtherWrite)
 {
-    /// <summary>The end after a PERSIST.</summary>
-    public const long Never = long.MaxValue;
+    /// <summary>The wall time of the latest write in <see cref="Lifetime"/>.</summary>
+    public long TimedAtMs { get; init; }
+
+    /// <summary>The wall time at which an earlier restore has put the key back; 0: none has.</summary>
+    public long ReturnedAtMs { get; init; }
+
+    /// <summary>A client has written the key since its return.</summary>
+    public bool IsUsedAgain { get; init; }
 }

@@ -25,23 +25,23 @@ internal sealed record Wipe(string Command, int Database, byte[]? Pattern, long 
 /// <summary>Wipes by the literal beginning of their patterns. An application may send a PDEL for each of its users, so a lookup must not try them all.</summary>
 internal sealed class WipeSet
 {
-    private readonly Dictionary<byte[], List<Wipe>> _byPrefix = new(KeyComparer.Instance);
+    private readonly Dictionary<byte[], List<Repeats>> _byPrefix = new(KeyComparer.Instance);
     private readonly SortedSet<int> _prefixLengths = [];
 
-    /// <summary>Of several equal wipes, the set keeps the earliest.</summary>
     public void Add(Wipe wipe)
     {
         _ = _prefixLengths.Add(wipe.Prefix.Length);
         _ = _byPrefix.TryAdd(wipe.Prefix, []);
         var wipes = _byPrefix[wipe.Prefix];
-        var equal = wipes.FindIndex(known => known.Database == wipe.Database && known.Pattern.AsSpan().SequenceEqual(wipe.Pattern));
+        var equal = wipes.FindIndex(known => known.First.Database == wipe.Database && known.First.Pattern.AsSpan().SequenceEqual(wipe.Pattern));
         if (equal < 0)
         {
-            wipes.Add(wipe);
+            wipes.Add(new Repeats(wipe, wipe.WallMs));
         }
-        else if (wipe.WallMs < wipes[equal].WallMs)
+        else
         {
-            wipes[equal] = wipe;
+            var (first, lastMs) = wipes[equal];
+            wipes[equal] = new Repeats(wipe.WallMs < first.WallMs ? wipe : first, Math.Max(lastMs, wipe.WallMs));
         }
     }
 
@@ -54,14 +54,21 @@ internal sealed class WipeSet
         }
 
         var name = key.ToArray();
-        return Above(database, name, untilMs).Any(known => known.Keys.Matches(name));
+        return Above(database, name, untilMs).Any(known => known.First.Keys.Matches(name));
     }
 
+    /// <summary>Whether a wipe from this time on deletes the key.</summary>
+    public bool DeletesSince(int database, byte[] key, long sinceMs) =>
+        Above(database, key, long.MaxValue).Any(known => known.LastMs >= sinceMs && known.First.Keys.Matches(key));
+
     /// <summary>Whether a wipe up to this time deletes all keys of the given one, and more.</summary>
-    public bool Exceeds(Wipe wipe, long untilMs = long.MaxValue) => Above(wipe.Database, wipe.Prefix, untilMs).Any(known => known.Exceeds(wipe));
+    public bool Exceeds(Wipe wipe, long untilMs = long.MaxValue) => Above(wipe.Database, wipe.Prefix, untilMs).Any(known => known.First.Exceeds(wipe));
 
     /// <summary>The wipes with whose prefix a name begins.</summary>
-    private IEnumerable<Wipe> Above(int database, byte[] name, long untilMs) => _prefixLengths.TakeWhile(length => length <= name.Length)
+    private IEnumerable<Repeats> Above(int database, byte[] name, long untilMs) => _prefixLengths.TakeWhile(length => length <= name.Length)
         .SelectMany(length => _byPrefix.GetValueOrDefault(name[..length]) ?? [])
-        .Where(known => known.WallMs <= untilMs && (known.Database == database || known.Database == Wipe.AllDatabases));
+        .Where(known => known.First.WallMs <= untilMs && (known.First.Database == database || known.First.Database == Wipe.AllDatabases));
+
+    /// <summary>All wipes with one pattern in one database.</summary>
+    private readonly record struct Repeats(Wipe First, long LastMs);
 }

@@ -18,8 +18,6 @@ internal sealed class LoggedCommands(CommandTable table)
     /// <param name="args">They are valid during the call.</param>
     public delegate void Visitor(string user, int database, CommandSpec row, CommandArgs args);
 
-    public bool HasMetTransaction { get; private set; }
-
     /// <summary>The command is neither a read in a transaction nor a step of the nodes.</summary>
     public static bool IsClientWrite(CommandSpec row) => !row.IsOfNodes && !row.Flags.HasFlag(CommandFlags.ReadOnly);
 
@@ -53,7 +51,6 @@ internal sealed class LoggedCommands(CommandTable table)
             (command, leftOfTransaction) = leftOfTransaction > 0 ? (command, leftOfTransaction - 1) : (command + 1, 0);
             if (row is TransactionCommand)
             {
-                HasMetTransaction = true;
                 leftOfTransaction = TransactionHeader.ReadCount(args);
                 continue;
             }

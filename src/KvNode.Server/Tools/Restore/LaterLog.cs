@@ -2,8 +2,8 @@ using KvNode.Archive;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;
-using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Hosting;
@@ -18,10 +18,6 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
 
     private readonly LoggedCommands _commands = new(CommandTable.Default);
     private History _history = listed;
-    private bool _hasScripts;
-
-    /// <param name="args">They are valid during the call.</param>
-    public delegate void Visitor(int database, CommandSpec row, CommandArgs args, long wallMs);
 
     public HistoryId Id => _history.Id;
 
@@ -53,36 +49,31 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
     }
 
     /// <summary>Visits the commands as their clients have sent them, also those that have not run.</summary>
-    public void Survey(Visitor visit)
+    public void Survey(WriteJournal.Visitor visit)
     {
         var browser = new LogBrowser();
-        LoggedCommands.Visitor take = (_, database, row, args) =>
-        {
-            _hasScripts |= row is WriteCommand { RunsScript: true };
-            visit(database, row, args, _history.Clock.WallOf(browser.ClockMs));
-        };
+        LoggedCommands.Visitor take = (_, database, row, args) => visit(database, row, args, _history.Clock.WallOf(browser.ClockMs));
         Walk("reading the later log", entry => browser.ProposalsOf(entry).ForEach(payload => _commands.Read(entry.Id.Index, payload.Span, take)));
     }
 
-    /// <summary>Visits the writes that have run. It follows <see cref="Survey"/>.</summary>
-    /// <remarks>The log tells neither what a script has called, nor whether WATCH has aborted a transaction. If it has any of these, all its entries run again.</remarks>
-    public void Read(Visitor visit)
+    /// <summary>Visits the writes that have succeeded.</summary>
+    /// <remarks>The log does not tell what a script has called, whether WATCH has aborted a transaction, or whether a write has failed. So all entries run again.</remarks>
+    public void Replay(WriteJournal.Visitor visit)
     {
-        if (!_hasScripts && !_commands.HasMetTransaction)
-        {
-            Survey(visit);
-            return;
-        }
-
         using var state = openCopy();
-        state.HearWrites((view, row, args) =>
+        var journal = state.BeginJournal();
+        WriteJournal.Visitor take = (database, row, args, wallMs) =>
         {
             if (RunAsCommands.SentBy(row, ref args) is var sent and not WriteCommand { RunsScript: true })
             {
-                visit(view.Database, sent, args, view.ClockOffset.ToWall(view.ClockMs));
+                visit(database, sent, args, wallMs);
             }
+        };
+        Walk("running the later log", entry =>
+        {
+            state.Apply(entry);
+            journal.Drain(take);
         });
-        Walk("running the later log", state.Apply);
     }
 
     private void Walk(string step, Action<LoggedEntry> take)

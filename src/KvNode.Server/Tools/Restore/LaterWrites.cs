@@ -17,7 +17,7 @@ namespace KvNode.Server.Tools;
 internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, long startMs, TextWriter output)
 {
     // The memory that a key takes in a set, beside its name.
-    private const int KeyOverheadBytes = 88;
+    private const int KeyOverheadBytes = 144;
 
     private readonly RecentWipes _recent = new(order.Rules.Only);
     private readonly byte[][] _excepted = [.. order.Rules.Except.Select(Encoding.UTF8.GetBytes)];
@@ -37,6 +37,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
     public void Read(List<LaterLog> logs)
     {
+        var mayHaveWipe = false;
         logs.ForEach(log => TryRead(log, () =>
         {
             if (log.CatchUp(startMs) is { } end)
@@ -46,17 +47,19 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
             log.Survey((database, row, args, wallMs) =>
             {
+                mayHaveWipe |= row is WriteCommand { RunsScript: true };
                 if (WipeOf(database, row, args, wallMs) is { } wipe && IsOfChosenKeys(wipe))
                 {
+                    mayHaveWipe = true;
                     _sentWipes.Add(wipe);
                 }
             });
         }));
-        foreach (var log in logs)
+        foreach (var log in mayHaveWipe ? logs : [])
         {
             var shard = new ShardLog();
             _shards.Add(shard);
-            TryRead(log, () => log.Read((database, row, args, wallMs) => Take(shard, database, row, args, wallMs)));
+            TryRead(log, () => log.Replay((database, row, args, wallMs) => Take(shard, database, row, args, wallMs)));
         }
     }
 
@@ -86,8 +89,9 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         if (missed.Count > 0)
         {
             var count = string.Create(CultureInfo.InvariantCulture, $"{missed.Count:n0} {(missed.Count == 1 ? "write" : "writes")}");
+            var example = missed.Wipe is null ? "" : $", such as {RecentWipes.NameOf(missed.Wipe)}";
             output.WriteLine(missed.FirstMs < first.WallMs
-                ? $"WARNING: this time is too early to undo {RecentWipes.NameOf(first)}: it leaves out {count} to these keys before that deletion. "
+                ? $"WARNING: this time is too early to undo {RecentWipes.NameOf(first)}: it leaves out {count} to these keys before that deletion{example}. "
                     + $"To include them, use --to-time {Moment.Text(first.WallMs - 1)}"
                 : $"WARNING: {count} to these keys came just as {RecentWipes.NameOf(first)} ran, so no --to-time includes them. 'kvnode log --values' shows them");
         }
@@ -107,6 +111,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             output.WriteLine($"WARNING: clients have written too many keys after {RecentWipes.NameOf(first)}, so this report knows only {_changed.Count} of them");
         }
 
+        EndUsedKeys();
         return new LaterChanges(RecentWipes.NameOf(first), _changed, _keptWipes);
     }
 
@@ -118,6 +123,19 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         "FLUSHALL" => new Wipe(row.Name, Wipe.AllDatabases, Pattern: null, wallMs),
         _ => null,
     };
+
+    /// <summary>A key that has come back, and that clients have then emptied, must not come back again. A queue would deliver its jobs twice.</summary>
+    private void EndUsedKeys()
+    {
+        foreach (var (name, later) in _changed.Where(static pair => pair.Value.IsUsedAgain))
+        {
+            var key = Encoding.Latin1.GetBytes(name.Key);
+            if (!_shards.Exists(shard => shard.Wiped.DeletesSince(name.Database, key, later.ReturnedAtMs)))
+            {
+                _changed[name] = later with { Lifetime = Lifetime.Deleted };
+            }
+        }
+    }
 
     /// <returns>The first wipes of the shards by their time, and the databases that count. A flush of another application's database is not the accident.</returns>
     private (List<(Wipe Wipe, Writes Before)> Parts, HashSet<int> Used) FirstWipesIn(IReadOnlySet<int> databases)
@@ -166,7 +184,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                 if ((isAfterWipe || isWiped) && _changedBytes <= Limits.LaterKeysBytesMax)
                 {
                     ref var later = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
-                    later = isWiped ? LostKeyWrites.Follow(later, row, args, wallMs) : later with { HasOtherWrite = true };
+                    later = isWiped ? LostKeyWrites.Follow(later, row, args, at, wallMs) : later with { HasOtherWrite = true };
                     _changedBytes += isKnown ? 0 : KeyOverheadBytes + (sizeof(char) * args[at].Length);
                 }
             }
@@ -174,7 +192,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
         if (hasChosenKey)
         {
-            shard.Writes[database] = Writes.Sum(shard.Writes.GetValueOrDefault(database, Writes.None), new Writes(1, wallMs));
+            shard.Count(database, new Writes(1, wallMs));
         }
     }
 
@@ -202,6 +220,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             shard.FirstWipes[wipe.Database] = (wipe, before);
         }
 
+        shard.Count(wipe.Database, new Writes(1, wipe.WallMs, wipe));
         if (!_lastWipes.TryGetValue(wipe.Database, out var last) || last.WallMs < wipe.WallMs)
         {
             _lastWipes[wipe.Database] = wipe;
@@ -209,11 +228,12 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     }
 
     /// <param name="FirstMs">The wall time of the earliest one.</param>
-    private readonly record struct Writes(long Count, long FirstMs)
+    /// <param name="Wipe">One of them that has deleted a part of the keys.</param>
+    private readonly record struct Writes(long Count, long FirstMs, Wipe? Wipe = null)
     {
         public static Writes None => new(0, long.MaxValue);
 
-        public static Writes Sum(Writes first, Writes second) => new(first.Count + second.Count, Math.Min(first.FirstMs, second.FirstMs));
+        public static Writes Sum(Writes first, Writes second) => new(first.Count + second.Count, Math.Min(first.FirstMs, second.FirstMs), first.Wipe ?? second.Wipe);
     }
 
     /// <summary>The writes and the first deletion that one shard's log has had so far, by database.</summary>
@@ -225,5 +245,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
         /// <summary>The wipes that the restore undoes.</summary>
         public WipeSet Wiped { get; } = new();
+
+        public void Count(int database, Writes more) => Writes[database] = Writes.TryGetValue(database, out var known) ? LaterWrites.Writes.Sum(known, more) : more;
     }
 }

@@ -6,35 +6,45 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Tools;
 
-/// <summary>Tells what a write to a lost key would have done to the key's old value, as far as that does not depend on the value.</summary>
+/// <summary>Tells what a successful write to a lost key would have done to the key's old value, as far as that does not depend on the value's content.</summary>
 internal static class LostKeyWrites
 {
     /// <param name="known">The effect of the key's earlier writes.</param>
-    public static LaterKey Follow(LaterKey known, CommandSpec row, CommandArgs args, long wallMs)
+    /// <param name="keyAt">The key's position in the command.</param>
+    public static LaterKey Follow(LaterKey known, CommandSpec row, CommandArgs args, int keyAt, long wallMs)
     {
-        if (known.Lifetime?.EndMs <= wallMs || (row.Name, args.Count) is ("GETEX", 2))
+        if ((row.Name, args.Count) is ("GETEX", 2))
         {
             return known;
         }
 
-        if (EndOf(row, args, wallMs) is { } endMs)
+        if (EndOf(row, args, keyAt, wallMs) is { } end)
         {
-            return known with { Lifetime = new Lifetime(known.Lifetime?.SetAtMs ?? wallMs, long.CreateSaturating(endMs)) };
+            var endMs = double.IsPositiveInfinity(end) ? Lifetime.Never : Math.Min(long.CreateSaturating(end), Lifetime.Last);
+            var lifetime = known.Lifetime ?? Lifetime.Unchanged;
+            return known with
+            {
+                Lifetime = wallMs >= known.TimedAtMs ? lifetime.Then(wallMs, endMs, ConditionOf(row, args)) : lifetime.After(wallMs, endMs),
+                TimedAtMs = Math.Max(known.TimedAtMs, wallMs),
+            };
         }
 
-        // An EXPIRE with a condition may have renewed the TTL, so an earlier one must not keep the key away.
-        return new LaterKey(row.Name is "EXPIRE" or "PEXPIRE" or "EXPIREAT" or "PEXPIREAT" ? null : known.Lifetime, HasOtherWrite: true);
+        // An earlier run of the tool has put keys back with these commands.
+        return (row.Name, keyAt) is ("RESTORE", _) or ("RENAME" or "RENAMENX", 2)
+            ? known with { HasOtherWrite = true, ReturnedAtMs = wallMs, IsUsedAgain = false }
+            : known with { HasOtherWrite = true, IsUsedAgain = known.ReturnedAtMs != 0 };
     }
 
-    /// <returns>The time at which the command ends any value that its keys have. Null: it sets no such time.</returns>
-    private static double? EndOf(CommandSpec row, CommandArgs args, long wallMs) => (row.Name, args.Count) switch
+    /// <returns>The time at which the command ends any value that the key has. Null: it sets no such time.</returns>
+    private static double? EndOf(CommandSpec row, CommandArgs args, int keyAt, long wallMs) => (row.Name, args.Count) switch
     {
-        ("DEL" or "UNLINK" or "GETDEL" or "SETEX" or "PSETEX" or "MSET", _) or ("DELEX", 2) => wallMs,
-        ("SET", _) when HasNoCondition(args) => wallMs,
-        ("PERSIST", _) => Lifetime.Never,
-        ("GETEX", 3) when WordAt(args, 2) == "PERSIST" => Lifetime.Never,
+        ("DEL" or "UNLINK" or "GETDEL" or "GETSET" or "SETEX" or "PSETEX" or "MSET", _) or ("DELEX", 2) => wallMs,
+        ("SET", _) when HasNoCondition(args, optionsAt: 3) => wallMs,
+        ("MSETEX", _) when HasNoCondition(args, optionsAt: 2 + (2 * NumberAt(args, 1))) => wallMs,
+        ("SDIFFSTORE" or "SINTERSTORE" or "SUNIONSTORE" or "ZDIFFSTORE" or "ZINTERSTORE" or "ZUNIONSTORE" or "ZRANGESTORE" or "GEOSEARCHSTORE", _) when keyAt == 1 => wallMs,
+        ("PERSIST", _) or ("GETEX", 3) => double.PositiveInfinity,
         ("GETEX", 4) when NumberAt(args, 3) is > 0 and var time => Deadline(WordAt(args, 2), time, wallMs),
-        (_, 3) when NumberAt(args, 2) is { } time => Deadline(row.Name, time, wallMs),
+        _ when IsExpire(row) => Deadline(row.Name, NumberAt(args, 2), wallMs),
         _ => null,
     };
 
@@ -48,9 +58,22 @@ internal static class LostKeyWrites
         _ => null,
     };
 
-    private static bool HasNoCondition(CommandArgs args)
+    private static bool IsExpire(CommandSpec row) => row.Name is "EXPIRE" or "PEXPIRE" or "EXPIREAT" or "PEXPIREAT";
+
+    private static TtlCondition ConditionOf(CommandSpec row, CommandArgs args)
     {
-        for (var at = 3; at < args.Count; at++)
+        var condition = TtlCondition.None;
+        for (var at = 3; at < args.Count && IsExpire(row); at++)
+        {
+            condition |= Enum.Parse<TtlCondition>(WordAt(args, at), ignoreCase: true);
+        }
+
+        return condition;
+    }
+
+    private static bool HasNoCondition(CommandArgs args, long optionsAt)
+    {
+        for (var at = (int)optionsAt; at < args.Count; at++)
         {
             if (WordAt(args, at) is "NX" or "XX" or ['I', 'F', ..])
             {
@@ -63,5 +86,6 @@ internal static class LostKeyWrites
 
     private static string WordAt(CommandArgs args, int at) => Encoding.Latin1.GetString(args[at]).ToUpperInvariant();
 
-    private static long? NumberAt(CommandArgs args, int at) => long.TryParse(args[at], CultureInfo.InvariantCulture, out var number) ? number : null;
+    /// <returns>0: it is no number. GETEX does not check its time if the key is missing.</returns>
+    private static long NumberAt(CommandArgs args, int at) => long.TryParse(args[at], CultureInfo.InvariantCulture, out var number) ? number : 0;
 }

@@ -97,8 +97,7 @@ internal sealed class RestoredState : IDisposable
         _restore.Apply(entry);
     }
 
-    /// <inheritdoc cref="ClusterState.Writing"/>
-    public void HearWrites(Action<WriteView, CommandSpec, CommandArgs> write) => _executor.State.Writing = write;
+    public WriteJournal BeginJournal() => _executor.State.Journal = new WriteJournal();
 
     public void Checkpoint() => _machine.Checkpoint();
 
