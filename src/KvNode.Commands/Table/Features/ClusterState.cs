@@ -5,7 +5,6 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Shards;
-using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Features;
