@@ -112,6 +112,8 @@ public sealed class SlowWriteTests
         Assert.Equal("+OK", admin.Text("CONFIG", "SET", "slowlog-log-slower-than", "-1"));
         sharded.WaitUntil(() => admin.Call("SLOWLOG", "LEN").Integer == admin.Call("SLOWLOG", "GET", "-1").Count, "the length is not that of the list");
         sharded.WaitUntil(() => admin.Text("SLOWLOG", "RESET") == "+OK" && !HasScript(), "the other shard's entry stays");
+        sharded.WaitUntil(
+            () => !admin.Call("LATENCY", "RESET").IsError && !admin.Call("LATENCY", "DOCTOR").Text.Contains("\"u0\"", StringComparison.Ordinal), "the other shard's finding stays");
 
         clients.ForEach(static client => client.Dispose());
         Assert.All(far, static node => node.Kill9());

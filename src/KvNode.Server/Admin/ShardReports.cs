@@ -26,9 +26,25 @@ internal static class ShardReports
     /// <summary>Empties the slow log, and has no string.</summary>
     public const string SlowLogReset = "slow-reset";
 
+    /// <summary>Does a LATENCY RESET of all events, and has no string.</summary>
+    public const string LatencyReset = "latency-reset";
+
     /// <returns>Empty for a cluster without shards.</returns>
     public static Task<ShardReport[]> AskAsync(IFeatureHost node, string report, long count = 0) =>
         node.Stats.Front.AskOtherShards?.Invoke(report, count) ?? Task.FromResult<ShardReport[]>([]);
+
+    /// <param name="report">One of the resets.</param>
+    /// <returns>False after the reply has the error.</returns>
+    public static async ValueTask<bool> TryResetAsync(AsyncContext cx, string report)
+    {
+        var silent = Array.FindAll(await AskAsync(cx.Node, report), static shard => shard is { Words: null, IsOlder: false });
+        if (silent.Length > 0)
+        {
+            RespError.Say(cx.Reply, $"UNKNOWN the change may have missed these shards: {string.Join(", ", silent.Select(static shard => shard.Name))}");
+        }
+
+        return silent.Length == 0;
+    }
 
     public static async ValueTask AnswerAsync(AsyncContext cx)
     {
@@ -50,6 +66,10 @@ internal static class ShardReports
                 break;
             case SlowLogReset:
                 stats.SlowLog.Clear();
+                cx.Reply.ArrayHeader(0);
+                break;
+            case LatencyReset:
+                _ = stats.Latency.Clear([]);
                 cx.Reply.ArrayHeader(0);
                 break;
             default:

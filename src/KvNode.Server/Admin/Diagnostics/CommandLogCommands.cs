@@ -137,14 +137,10 @@ internal static class CommandLogCommands
     private static async ValueTask ResetSlowOfAllShardsAsync(AsyncContext cx)
     {
         cx.Node.Stats.SlowLog.Clear();
-        var shards = await ShardReports.AskAsync(cx.Node, ShardReports.SlowLogReset);
-        if (Array.FindAll(shards, static shard => shard is { Words: null, IsOlder: false }) is [_, ..] silent)
+        if (await ShardReports.TryResetAsync(cx, ShardReports.SlowLogReset))
         {
-            RespError.Say(cx.Reply, $"UNKNOWN the change may have missed these shards: {string.Join(", ", silent.Select(static shard => shard.Name))}");
-            return;
+            cx.Reply.Ok();
         }
-
-        cx.Reply.Ok();
     }
 
     /// <returns>Null after the reply has the error.</returns>

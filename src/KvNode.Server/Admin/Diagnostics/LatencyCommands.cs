@@ -45,6 +45,7 @@ internal static class LatencyCommands
                 new LocalCommand("LATENCY|RESET", -2, Anytime, "server", "Forgets the samples of the events named, or of all.", Reset)
                 {
                     Syntax = "[event [event ...]]",
+                    AtBalancerPort = new(ResetAllShardsAsync),
                     Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
                 },
                 new LocalCommand("LATENCY|TIMELINE", -2, Anytime, "server", "Returns load and latency of each of the last 600 seconds, or of so many.", Timeline)
@@ -97,15 +98,19 @@ internal static class LatencyCommands
         }
     }
 
-    private static void Reset(ref LocalContext cx)
-    {
-        var names = new string[cx.Args.Count - 2];
-        for (var i = 0; i < names.Length; i++)
-        {
-            names[i] = Encoding.UTF8.GetString(cx.Args[i + 2]);
-        }
+    private static string[] EventsIn(byte[][] words) => Array.ConvertAll(words, Encoding.UTF8.GetString);
 
-        cx.Reply.Integer(cx.Node.Stats.Latency.Clear(names));
+    private static void Reset(ref LocalContext cx) => cx.Reply.Integer(cx.Node.Stats.Latency.Clear(EventsIn(cx.Args.CopyFrom(2))));
+
+    /// <summary>LATENCY DOCTOR shows the slow writes of the other shards here, but only this node's events.</summary>
+    private static async ValueTask ResetAllShardsAsync(AsyncContext cx)
+    {
+        var names = EventsIn(cx.Args[2..]);
+        var count = cx.Node.Stats.Latency.Clear(names);
+        if (names.Length > 0 || await ShardReports.TryResetAsync(cx, ShardReports.LatencyReset))
+        {
+            cx.Reply.Integer(count);
+        }
     }
 
     /// <param name="shards">The notable writes of the other shards.</param>
