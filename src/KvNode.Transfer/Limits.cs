@@ -173,6 +173,9 @@ internal static class TransferLimits
     /// <summary>That tool names so many keys of each outcome.</summary>
     public const int PutBackShownKeysMax = 5;
 
+    /// <summary>Up to so many keys, <c>kvnode restore --into</c> checks whether a client has deleted them while it ran. It keeps a hash of each.</summary>
+    public const int PutBackCheckedKeysMax = 2_000_000;
+
     /// <summary>The longest key that this tool shows.</summary>
     public const int PutBackShownKeyBytesMax = 128;
 }

@@ -38,9 +38,10 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         RequireKeys(total, unmatched);
         _tally.Begin(total, later is null ? null : later with { Keys = AtTarget(later.Keys) });
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
+        var revived = later is not null && order is { IsDryRun: false, Replaces: false } ? new RevivedKeys(later, output) : null;
         try
         {
-            using var writer = new PutBackWriter(order, _rules, target, _tally);
+            using var writer = new PutBackWriter(order, _rules, target, _tally) { Written = revived is null ? null : revived.AddWritten };
             Walk(past, (store, view, key) =>
             {
                 if (_rules.Keys.Has(key))
@@ -58,6 +59,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
             throw;
         }
 
+        revived?.Remove(past, _rules.Keys.Has, target, _tally);
         Invariant.Check(_tally.Total == total, "each key has one outcome");
         _tally.Report();
         if (_tally[KeyOutcome.Refused] > 0)

@@ -87,6 +87,20 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
     }
 
+    /// <summary>A key that was counted as written is deleted again.</summary>
+    public void TakeBack(int database, ReadOnlySpan<byte> key)
+    {
+        Total--;
+        _counts[(int)KeyOutcome.Written]--;
+        if (_later?.Of(database, key) is { HasOtherWrite: true })
+        {
+            _changed--;
+            _ = _changedExamples.Remove(Describe(database, key));
+        }
+
+        Add(KeyOutcome.Superseded, database, key);
+    }
+
     /// <summary>Any thread. The target may already have keys whose replies are still on their way.</summary>
     public void ReportInterruption() => output.WriteLine(order.IsDryRun || _expected == 0
         ? "INTERRUPTED: nothing was put back"

@@ -19,6 +19,9 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
     // At the target, of all keys of the batch.
     private int _database;
 
+    /// <summary>Hears of each key that the target has taken.</summary>
+    public Action<int, byte[]>? Written { get; init; }
+
     public void Dispose() => _payload.Dispose();
 
     /// <param name="shared">A view of the store. It has the key, unless that has expired since. Its time moves on to the target's.</param>
@@ -183,6 +186,10 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         else
         {
             tally.Add(reply.IsError ? KeyOutcome.Refused : ifMissing, _database, name, reply.IsError ? text : null);
+            if (!reply.IsError && ifMissing == KeyOutcome.Written)
+            {
+                Written?.Invoke(_database, name);
+            }
         }
     }
 

@@ -358,6 +358,31 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
     }
 
     [Fact]
+    public void AKeyThatAClientDeletesWhileTheToolRunsStaysDeleted()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("MSET shop:del 1 shop:script 1 shop:ada:1 1 shop:renamed 1 shop:set 1 shop:plain 1; HSET shop:hash a 1; SETRANGE shop:long 700000 x", "+OK :1 :700001");
+        PutBackRig.AwaitArchive(client);
+        var time = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*", ":8");
+        PutBackRig.AwaitArchive(client);
+        using var relay = new HoldingRelay(source.Port, "kvnode-restore-");
+        using var tool = _rig.Start(_rig.Archive, relay.Port, "--only", "shop:", "--to-time", time);
+        relay.WhileHeld(() =>
+        {
+            client.Expect("DEL shop:del shop:hash shop:long shop:renamed shop:set; EVAL return(redis.call('DEL',KEYS[1])) 1 shop:script; PDEL shop:ada:*", ":0 :0 :0");
+            client.Expect("SET draft new; RENAME draft shop:renamed", "+OK +OK");
+        });
+        client.Until("EXISTS shop:plain", ":1");
+        client.Expect("SET shop:set new", "+OK");
+        Assert.Equal(0, tool.WaitForExit(RedisServers.Patience));
+        client.Expect("KEYS shop:*; MGET shop:renamed shop:set", "['shop:plain', 'shop:renamed', 'shop:set'] ['new', 'new']");
+        Assert.DoesNotContain("WARNING", tool.OutputText, StringComparison.Ordinal);
+        Assert.Matches("(2 keys were put back, 1 .*, 5|1 key was put back, 1 .*, 6|1 key was put back, 2 .*, 5) stay deleted", tool.OutputText);
+    }
+
+    [Fact]
     public void AnArchiveThatNobodyWritesIsUsedUpToItsEnd()
     {
         using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);

@@ -30,6 +30,9 @@ internal readonly record struct Lifetime(long AliveAtMs, long EarliestMs, long L
 
     public static Lifetime Deleted => default;
 
+    /// <summary>Whether the value is gone by this time, whatever its own TTL was.</summary>
+    public bool HasEndedBy(long wallMs) => Math.Max(LatestMs, WithoutTtlMs) <= wallMs;
+
     /// <param name="ownEndMs">The value's end in the restored state. It is later than <see cref="AliveAtMs"/>.</param>
     public long EndOf(long ownEndMs) => ownEndMs == Never ? WithoutTtlMs : Math.Clamp(ownEndMs, EarliestMs, LatestMs);
 

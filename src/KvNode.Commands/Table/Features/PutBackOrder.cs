@@ -38,6 +38,10 @@ internal interface IPastState
     /// <returns>Null: no later deletion of these keys is known.</returns>
     LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases, long startMs);
 
+    /// <summary>Reads the log again after <see cref="ReadLaterWrites"/>, with each write that was acknowledged before a time.</summary>
+    /// <returns>The keys that have returned although a client had deleted them.</returns>
+    Dictionary<(int Database, string Key), LaterKey> FindRevived(Func<ReadOnlySpan<byte>, bool> isChosen, long untilMs);
+
     /// <returns>Takes the number of keys that are done.</returns>
     Action<long> BeginProgress(string step, long keys);
 }
@@ -61,7 +65,13 @@ internal readonly record struct LaterKey(Lifetime? Lifetime, bool HasOtherWrite)
     /// <summary>The wall time of the latest write in <see cref="Lifetime"/>.</summary>
     public long TimedAtMs { get; init; }
 
-    /// <summary>The wall time at which an earlier restore has put the key back; 0: none has.</summary>
+    /// <summary>How often a RESTORE or a rename has put the key back.</summary>
+    public int Returns { get; init; }
+
+    /// <summary>The revision of its last return if a client had deleted it before; otherwise 0.</summary>
+    public long RevivedRevision { get; init; }
+
+    /// <summary>The wall time of its last return.</summary>
     public long ReturnedAtMs { get; init; }
 
     /// <summary>A client has written the key since its return.</summary>

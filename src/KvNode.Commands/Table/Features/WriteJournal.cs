@@ -7,11 +7,12 @@ namespace KvNode.Commands.Table.Features;
 /// <remarks>The work budget or a full disk can still take a write back, so the reader empties the journal only between two entries.</remarks>
 internal sealed class WriteJournal
 {
-    private readonly List<(int Database, CommandSpec Row, long WallMs, byte[] Command)> _writes = [];
+    private readonly List<(int Database, CommandSpec Row, long WallMs, long Revision, byte[] Command)> _writes = [];
     private ArgRange[] _ranges = new ArgRange[16];
 
     /// <param name="args">They are valid during the call.</param>
-    public delegate void Visitor(int database, CommandSpec row, CommandArgs args, long wallMs);
+    /// <param name="revision">The write has given it to the keys that it has changed.</param>
+    public delegate void Visitor(int database, CommandSpec row, CommandArgs args, long wallMs, long revision);
 
     public int Count => _writes.Count;
 
@@ -20,7 +21,7 @@ internal sealed class WriteJournal
     {
         if (reply.Written[replyAt..] is not [(byte)'-', ..])
         {
-            _writes.Add((view.Database, row, view.ClockOffset.ToWall(view.ClockMs), args.Behind(0)));
+            _writes.Add((view.Database, row, view.ClockOffset.ToWall(view.ClockMs), view.Revision, args.Behind(0)));
         }
     }
 
@@ -29,10 +30,10 @@ internal sealed class WriteJournal
 
     public void Drain(Visitor visit)
     {
-        foreach (var (database, row, wallMs, command) in _writes)
+        foreach (var (database, row, wallMs, revision, command) in _writes)
         {
             Invariant.Check(CommandReader.TryParse(command, ref _ranges, out var args, out _), "a command that has run is whole");
-            visit(database, row, args, wallMs);
+            visit(database, row, args, wallMs, revision);
         }
 
         _writes.Clear();

@@ -52,7 +52,7 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
     public void Survey(WriteJournal.Visitor visit)
     {
         var browser = new LogBrowser();
-        LoggedCommands.Visitor take = (_, database, row, args) => visit(database, row, args, _history.Clock.WallOf(browser.ClockMs));
+        LoggedCommands.Visitor take = (_, database, row, args) => visit(database, row, args, _history.Clock.WallOf(browser.ClockMs), revision: 0);
         Walk("reading the later log", entry => browser.ProposalsOf(entry).ForEach(payload => _commands.Read(entry.Id.Index, payload.Span, take)));
     }
 
@@ -62,11 +62,11 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
     {
         using var state = openCopy();
         var journal = state.BeginJournal();
-        WriteJournal.Visitor take = (database, row, args, wallMs) =>
+        WriteJournal.Visitor take = (database, row, args, wallMs, revision) =>
         {
             if (RunAsCommands.SentBy(row, ref args) is var sent and not WriteCommand { RunsScript: true })
             {
-                visit(database, sent, args, wallMs);
+                visit(database, sent, args, wallMs, revision);
             }
         };
         Walk("running the later log", entry =>

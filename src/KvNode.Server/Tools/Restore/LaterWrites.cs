@@ -17,7 +17,7 @@ namespace KvNode.Server.Tools;
 internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, long startMs, TextWriter output)
 {
     // The memory that a key takes in a set, beside its name.
-    private const int KeyOverheadBytes = 144;
+    private const int KeyOverheadBytes = 152;
 
     private readonly RecentWipes _recent = new(order.Rules.Only);
     private readonly byte[][] _excepted = [.. order.Rules.Except.Select(Encoding.UTF8.GetBytes)];
@@ -35,6 +35,9 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     private readonly WipeSet _keptWipes = new();
     private long _changedBytes;
 
+    /// <summary>The archive has reached the start, and all its entries could be read.</summary>
+    public bool HasReadAll => _blindSpots.Count == 0;
+
     public void Read(List<LaterLog> logs)
     {
         var mayHaveWipe = false;
@@ -45,7 +48,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                 _blindSpots.Add(end);
             }
 
-            log.Survey((database, row, args, wallMs) =>
+            log.Survey((database, row, args, wallMs, _) =>
             {
                 mayHaveWipe |= row is WriteCommand { RunsScript: true };
                 if (WipeOf(database, row, args, wallMs) is { } wipe && IsOfChosenKeys(wipe))
@@ -59,12 +62,24 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         {
             var shard = new ShardLog();
             _shards.Add(shard);
-            TryRead(log, () => log.Replay((database, row, args, wallMs) => Take(shard, database, row, args, wallMs)));
+            TryRead(log, () => log.Replay((database, row, args, wallMs, revision) => Take(shard, database, row, args, wallMs, revision)));
         }
     }
 
     /// <returns>The deletion that the restore undoes. Null: the log has none.</returns>
     public Wipe? FindAccident(IReadOnlySet<int> databases) => FirstWipesIn(databases).Parts is [var (first, _), ..] ? first : null;
+
+    /// <inheritdoc cref="IPastState.FindRevived"/>
+    public Dictionary<(int Database, string Key), LaterKey> FindRevived()
+    {
+        WarnOfBlindSpots();
+        if (_changedBytes > Limits.LaterKeysBytesMax)
+        {
+            output.WriteLine("WARNING: the log has too many keys, so the tool cannot find all that clients have deleted while it ran");
+        }
+
+        return _changed.Where(static pair => pair.Value.RevivedRevision != 0).ToDictionary();
+    }
 
     /// <summary>Prints what the later writes mean for the restore, and refuses a time that is too early.</summary>
     /// <param name="databases">The databases in which the restored state has chosen keys.</param>
@@ -72,11 +87,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
     /// <returns>Null: the archive has no later deletion of these keys.</returns>
     public LaterChanges? Report(IReadOnlySet<int> databases)
     {
-        foreach (var spot in _blindSpots.Distinct(StringComparer.Ordinal))
-        {
-            output.WriteLine($"WARNING: {spot}. The tool knows no deletion beyond that point");
-        }
-
+        WarnOfBlindSpots();
         var (parts, used) = FirstWipesIn(databases);
         if (parts is not [var (first, _), ..])
         {
@@ -124,6 +135,14 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         _ => null,
     };
 
+    private void WarnOfBlindSpots()
+    {
+        foreach (var spot in _blindSpots.Distinct(StringComparer.Ordinal))
+        {
+            output.WriteLine($"WARNING: {spot}. The tool knows no deletion beyond that point");
+        }
+    }
+
     /// <summary>A key that has come back, and that clients have then emptied, must not come back again. A queue would deliver its jobs twice.</summary>
     private void EndUsedKeys()
     {
@@ -160,7 +179,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
     private bool IsOfChosenKeys(Wipe wipe) => _recent.IsAbout(wipe) && !Array.Exists(_excepted, prefix => wipe.Prefix.AsSpan().StartsWith(prefix));
 
-    private void Take(ShardLog shard, int database, CommandSpec row, CommandArgs args, long wallMs)
+    private void Take(ShardLog shard, int database, CommandSpec row, CommandArgs args, long wallMs, long revision)
     {
         if (WipeOf(database, row, args, wallMs) is { } wipe)
         {
@@ -184,7 +203,14 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                 if ((isAfterWipe || isWiped) && _changedBytes <= Limits.LaterKeysBytesMax)
                 {
                     ref var later = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
+                    var returns = later.Returns;
                     later = isWiped ? LostKeyWrites.Follow(later, row, args, at, wallMs) : later with { HasOtherWrite = true };
+                    if (later.Returns > returns)
+                    {
+                        var isRevived = later.Lifetime?.HasEndedBy(wallMs) == true || _keptWipes.Deletes(database, args[at], wallMs);
+                        later = later with { RevivedRevision = isRevived ? revision : 0 };
+                    }
+
                     _changedBytes += isKnown ? 0 : KeyOverheadBytes + (sizeof(char) * args[at].Length);
                 }
             }

@@ -29,10 +29,10 @@ internal static class LostKeyWrites
             };
         }
 
-        // An earlier run of the tool has put keys back with these commands.
+        // The tool puts keys back with these commands.
         return (row.Name, keyAt) is ("RESTORE", _) or ("RENAME" or "RENAMENX", 2)
-            ? known with { HasOtherWrite = true, ReturnedAtMs = wallMs, IsUsedAgain = false }
-            : known with { HasOtherWrite = true, IsUsedAgain = known.ReturnedAtMs != 0 };
+            ? known with { HasOtherWrite = true, Returns = known.Returns + 1, ReturnedAtMs = wallMs, IsUsedAgain = false }
+            : known with { HasOtherWrite = true, IsUsedAgain = known.Returns > 0 };
     }
 
     /// <returns>The time at which the command ends any value that the key has. Null: it sets no such time.</returns>

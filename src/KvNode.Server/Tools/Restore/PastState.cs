@@ -22,6 +22,7 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     private readonly List<LaterLog> _logs = [];
     private ScratchDirectory? _scratch;
     private IObjectStore? _archive;
+    private bool _hasReadAll;
 
     public void Build(Action interrupted)
     {
@@ -52,12 +53,27 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     {
         var later = new LaterWrites(order, isChosen, startMs, output);
         later.Read([.. _logs, .. LogsOfAddedShards()]);
+        _hasReadAll = later.HasReadAll;
         if (DescribeLastWipe(later.FindAccident(databases)) is { } last)
         {
             output.WriteLine($"WARNING: {last}");
         }
 
         return later.Report(databases);
+    }
+
+    public Dictionary<(int Database, string Key), LaterKey> FindRevived(Func<ReadOnlySpan<byte>, bool> isChosen, long untilMs)
+    {
+        // Otherwise the tool has already said where its knowledge ends.
+        if (!_hasReadAll)
+        {
+            return [];
+        }
+
+        output.WriteLine("the keys are back; looking for those that clients have deleted meanwhile");
+        var later = new LaterWrites(order, isChosen, untilMs, output);
+        later.Read([.. _logs, .. LogsOfAddedShards()]);
+        return later.FindRevived();
     }
 
     public void Visit(Action<Store, SlotSet> read)
