@@ -164,7 +164,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 
     private void Name(string title, List<string> names, long count)
     {
-        if (names.Count > 0)
+        if (count > 0)
         {
             var more = string.Create(CultureInfo.InvariantCulture, $" and {count - names.Count:n0} more{(order.ListsKeys ? "" : " (--list names all)")}");
             output.WriteLine($"{title}: {string.Join(", ", names)}{(count > names.Count ? more : "")}");

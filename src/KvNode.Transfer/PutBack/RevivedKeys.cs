@@ -1,6 +1,5 @@
 using System.IO.Hashing;
 using System.Text;
-using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
