@@ -96,7 +96,10 @@ public sealed class ShardRoomTests
         sharded.Links.Partition(sharded[0].Indices, sharded[1].Indices);
         FillDisk(sharded, b, "bar");
         sharded.Links.HealAll();
-        WaitForEnd(sharded, a, "failed", "the target is full");
+        WaitForEnd(sharded, a, "failed");
+
+        // If the partition lasts 30 seconds, the copy starts over, and the target's log refuses its first step.
+        Assert.Matches("the target is full|the target's log takes no writes", Last(a, "message"));
         sharded.WaitUntil(() => Last(b, "state") == "failed", "the target keeps its import");
         FreeDisk(b);
         sharded.WaitUntil(() => Field(b, "trim_slots") == "0" && Text(b, "SET", "bar", "1") == "+OK", "the target stays full");
