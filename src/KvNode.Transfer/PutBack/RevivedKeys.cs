@@ -6,7 +6,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Transfer.PutBack;
 
 /// <summary>Takes back the keys that a client has deleted after the tool had read the log, but before the tool wrote them. A logout must not be undone.</summary>
-/// <remarks>It deletes only a value that this run has written. The log tells that value's revision, and DELEX fails if any write has followed.</remarks>
+/// <remarks>It deletes only a value that this run has written. The log tells that value's revision, also after a new TTL, and DELEX fails after any other write.</remarks>
 /// <param name="before">The log's content before this run wrote anything.</param>
 internal sealed class RevivedKeys(LaterChanges before, TextWriter output)
 {
@@ -59,15 +59,14 @@ internal sealed class RevivedKeys(LaterChanges before, TextWriter output)
     private void Count(Request request, int database, PutBackTally tally)
     {
         var reply = request.Reply!;
-        if (reply.IsError)
-        {
-            output.WriteLine($"WARNING: {PutBackTally.Describe(database, request.Key)} is back, although a client has deleted it while the tool ran. "
-                + $"Delete it yourself, because the tool could not: {PrintableText.Of(reply.ToString())}");
-        }
-        else if (reply.ToString() == "1")
+        if (reply.ToString() == "1")
         {
             tally.TakeBack(database, request.Key);
+            return;
         }
+
+        var cause = reply.IsError ? PrintableText.Of(reply.ToString()) : "a client has written it since";
+        output.WriteLine($"WARNING: check {PutBackTally.Describe(database, request.Key)}. It came back after a client had deleted it, and the tool cannot remove it: {cause}");
     }
 
     private void Warn(string cause) => output.WriteLine($"WARNING: a key that a client has deleted while the tool ran may be back. The tool cannot check that: {cause}");

@@ -357,29 +357,32 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         string PutBack() => _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
     }
 
+    /// <summary>The keys of database 1 go last. The relay before it holds the tool while those of database 0 are back.</summary>
     [Fact]
     public void AKeyThatAClientDeletesWhileTheToolRunsStaysDeleted()
     {
         using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
         using var client = source.Connect();
-        client.Expect("MSET shop:del 1 shop:script 1 shop:ada:1 1 shop:renamed 1 shop:set 1 shop:plain 1; HSET shop:hash a 1; SETRANGE shop:long 700000 x", "+OK :1 :700001");
+        client.Expect("MSET shop:del 1 shop:script 1 shop:ada:1 1 shop:renamed 1 shop:set 1 shop:plain 1 shop:slid 1 shop:used 1; HSET shop:hash a 1", "+OK :1");
+        client.Expect("SETRANGE shop:long 700000 x; SELECT 1; SET shop:the-last 1", ":700001 +OK +OK");
         PutBackRig.AwaitArchive(client);
         var time = PutBackRig.Now(client);
-        client.Expect("PDEL shop:*", ":8");
+        client.Expect("FLUSHALL; SELECT 0", "+OK +OK");
         PutBackRig.AwaitArchive(client);
-        using var relay = new HoldingRelay(source.Port, "kvnode-restore-");
-        using var tool = _rig.Start(_rig.Archive, relay.Port, "--only", "shop:", "--to-time", time);
-        relay.WhileHeld(() =>
+        using var afterReturn = new HoldingRelay(source.Port, "the-last");
+        using var beforeReturn = new HoldingRelay(afterReturn.Port, "kvnode-restore-");
+        using var tool = _rig.Start(_rig.Archive, beforeReturn.Port, "--only", "shop:", "--to-time", time);
+        beforeReturn.WhileHeld(() =>
         {
-            client.Expect("DEL shop:del shop:hash shop:long shop:renamed shop:set; EVAL return(redis.call('DEL',KEYS[1])) 1 shop:script; PDEL shop:ada:*", ":0 :0 :0");
-            client.Expect("SET draft new; RENAME draft shop:renamed", "+OK +OK");
+            client.Expect("DEL shop:del shop:hash shop:long shop:renamed shop:set shop:slid shop:used; PDEL shop:ada:*", ":0 :0");
+            client.Expect("EVAL return(redis.call('DEL',KEYS[1])) 1 shop:script; SET draft new; RENAME draft shop:renamed", ":0 +OK +OK");
         });
-        client.Until("EXISTS shop:plain", ":1");
-        client.Expect("SET shop:set new", "+OK");
+        afterReturn.WhileHeld(() =>
+            client.Expect("SET shop:set new; EXPIRE shop:slid 9000; EXPIRE shop:slid 1 GT; INCR shop:used; EXPIRE shop:used 9000", "+OK :1 :0 :2 :1"));
         Assert.Equal(0, tool.WaitForExit(RedisServers.Patience));
-        client.Expect("KEYS shop:*; MGET shop:renamed shop:set", "['shop:plain', 'shop:renamed', 'shop:set'] ['new', 'new']");
-        Assert.DoesNotContain("WARNING", tool.OutputText, StringComparison.Ordinal);
-        Assert.Matches("(2 keys were put back, 1 .*, 5|1 key was put back, 1 .*, 6|1 key was put back, 2 .*, 5) stay deleted", tool.OutputText);
+        client.Expect("KEYS shop:*; MGET shop:renamed shop:set shop:used", "['shop:plain', 'shop:renamed', 'shop:set', 'shop:used'] ['new', 'new', '2']");
+        Assert.StartsWith("WARNING: check 'shop:used'.", Assert.Single(tool.OutputText.Split('\n'), static line => line.Contains("WARNING", StringComparison.Ordinal)), StringComparison.Ordinal);
+        Assert.Contains("4 keys were put back, 1 exists and stays, 0 have expired, 6 stay deleted.", tool.OutputText, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -68,7 +68,7 @@ internal readonly record struct LaterKey(Lifetime? Lifetime, bool HasOtherWrite)
     /// <summary>How often a RESTORE or a rename has put the key back.</summary>
     public int Returns { get; init; }
 
-    /// <summary>The revision of its last return if a client had deleted it before; otherwise 0.</summary>
+    /// <summary>If it has returned although a client had deleted it: the revision of that return, or of a later change of only its TTL. Otherwise 0.</summary>
     public long RevivedRevision { get; init; }
 
     /// <summary>The wall time of its last return.</summary>

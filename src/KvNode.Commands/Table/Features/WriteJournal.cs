@@ -11,7 +11,7 @@ internal sealed class WriteJournal
     private ArgRange[] _ranges = new ArgRange[16];
 
     /// <param name="args">They are valid during the call.</param>
-    /// <param name="revision">The write has given it to the keys that it has changed.</param>
+    /// <param name="revision">The write has given it to the keys that it has changed. 0: its reply was 0, as that of an EXPIRE without effect.</param>
     public delegate void Visitor(int database, CommandSpec row, CommandArgs args, long wallMs, long revision);
 
     public int Count => _writes.Count;
@@ -19,9 +19,11 @@ internal sealed class WriteJournal
     /// <param name="replyAt">The position of the write's reply.</param>
     public void Add(WriteView view, CommandSpec row, CommandArgs args, RespWriter reply, int replyAt)
     {
-        if (reply.Written[replyAt..] is not [(byte)'-', ..])
+        var answer = reply.Written[replyAt..];
+        if (answer is not [(byte)'-', ..])
         {
-            _writes.Add((view.Database, row, view.ClockOffset.ToWall(view.ClockMs), view.Revision, args.Behind(0)));
+            var revision = answer.StartsWith(":0"u8) ? 0 : view.Revision;
+            _writes.Add((view.Database, row, view.ClockOffset.ToWall(view.ClockMs), revision, args.Behind(0)));
         }
     }
 

@@ -204,7 +204,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                 {
                     ref var later = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
                     var returns = later.Returns;
-                    later = isWiped ? LostKeyWrites.Follow(later, row, args, at, wallMs) : later with { HasOtherWrite = true };
+                    later = isWiped ? LostKeyWrites.Follow(later, row, args, at, wallMs, revision) : later with { HasOtherWrite = true };
                     if (later.Returns > returns)
                     {
                         var isRevived = later.Lifetime?.HasEndedBy(wallMs) == true || _keptWipes.Deletes(database, args[at], wallMs);

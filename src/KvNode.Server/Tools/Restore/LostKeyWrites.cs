@@ -11,7 +11,7 @@ internal static class LostKeyWrites
 {
     /// <param name="known">The effect of the key's earlier writes.</param>
     /// <param name="keyAt">The key's position in the command.</param>
-    public static LaterKey Follow(LaterKey known, CommandSpec row, CommandArgs args, int keyAt, long wallMs)
+    public static LaterKey Follow(LaterKey known, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision)
     {
         if ((row.Name, args.Count) is ("GETEX", 2))
         {
@@ -26,6 +26,9 @@ internal static class LostKeyWrites
             {
                 Lifetime = wallMs >= known.TimedAtMs ? lifetime.Then(wallMs, endMs, ConditionOf(row, args)) : lifetime.After(wallMs, endMs),
                 TimedAtMs = Math.Max(known.TimedAtMs, wallMs),
+
+                // A request with the old cookie renews a revived session, and must not save it.
+                RevivedRevision = endMs <= wallMs || known.RevivedRevision == 0 ? 0 : known.IsUsedAgain ? known.RevivedRevision : Math.Max(known.RevivedRevision, revision),
             };
         }
 
