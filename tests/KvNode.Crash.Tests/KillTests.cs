@@ -56,7 +56,7 @@ public sealed class KillTests : IDisposable
             load.Start(node.Current.Port);
             Waiting.ForAnswers(load, 15_000, node.Current);
             node.Current.Kill9();
-            load.Join();
+            load.JoinAfterKill();
             for (var i = 0; i < 8; i++)
             {
                 var starting = NodeProcess.Spawn(node.Current.Options, Ports.Free());

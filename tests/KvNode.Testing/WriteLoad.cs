@@ -14,6 +14,7 @@ public sealed class WriteLoad
     private Thread[] _threads = [];
     private int _refusals;
     private volatile bool _stop;
+    private volatile bool _isNodeDead;
     private volatile string? _violation;
 
     public WriteLoad(int writers, Random random)
@@ -51,6 +52,7 @@ public sealed class WriteLoad
     public void Start(int port)
     {
         _stop = false;
+        _isNodeDead = false;
         _threads = [.. _histories.Select((history, writer) =>
         {
             var random = new Random(_seeds.Next());
@@ -66,6 +68,13 @@ public sealed class WriteLoad
     public void Stop()
     {
         _stop = true;
+        Join();
+    }
+
+    /// <summary>The node's process has ended. Wine's server sometimes keeps a socket of it open, and that writer then ends by its timeout.</summary>
+    public void JoinAfterKill()
+    {
+        _isNodeDead = true;
         Join();
     }
 
@@ -147,7 +156,7 @@ public sealed class WriteLoad
                 inFlight -= TakeSome(client, writer, history, inFlight, random);
             }
         }
-        catch (Exception failure) when (failure is IOException or System.Net.Sockets.SocketException)
+        catch (Exception failure) when (failure is IOException or System.Net.Sockets.SocketException || (failure is TimeoutException && _isNodeDead))
         {
             // The node is gone: what was in flight has an unknown outcome, and the history says so.
         }
