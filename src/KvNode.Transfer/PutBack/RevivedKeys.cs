@@ -65,8 +65,9 @@ internal sealed class RevivedKeys(LaterChanges before, TextWriter output)
             return;
         }
 
-        var cause = reply.IsError ? PrintableText.Of(reply.ToString()) : "a client has written it since";
-        output.WriteLine($"WARNING: check {PutBackTally.Describe(database, request.Key)}. It came back after a client had deleted it, and the tool cannot remove it: {cause}");
+        var cause = reply.IsError ? PrintableText.Of(reply.ToString().TrimEnd('.')) : "a client has written it since";
+        output.WriteLine($"WARNING: check {PutBackTally.Describe(database, request.Key)}. It came back after a client had deleted it, and the tool has not removed it: {cause}. "
+            + "Delete it if it still has its old value; a new value may be a new login");
     }
 
     private void Warn(string cause) => output.WriteLine($"WARNING: a key that a client has deleted while the tool ran may be back. The tool cannot check that: {cause}");
