@@ -89,7 +89,7 @@ internal static class ExpiryCommands
     }
 
     /// <summary>Whether the conditions hold. A key that never expires counts as one that expires last.</summary>
-    private static bool IsWanted(CommandArgs args, long oldMs, long newMs)
+    public static bool IsWanted(CommandArgs args, long oldMs, long newMs)
     {
         for (var i = 3; i < args.Count; i++)
         {

@@ -183,10 +183,14 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         {
             tally.Add(KeyOutcome.Existing, _database, name);
         }
+        else if (reply.IsError)
+        {
+            tally.Add(KeyOutcome.Refused, _database, name, text);
+        }
         else
         {
-            tally.Add(reply.IsError ? KeyOutcome.Refused : ifMissing, _database, name, reply.IsError ? text : null);
-            if (!reply.IsError && ifMissing == KeyOutcome.Written)
+            tally.Add(ifMissing, _database, name);
+            if (ifMissing == KeyOutcome.Written)
             {
                 Written?.Invoke(_database, name);
             }

@@ -24,6 +24,11 @@ internal sealed class RevivedKeys(LaterChanges before, TextWriter output)
     /// <summary>The keys are back by now, so a failure only leads to a warning.</summary>
     public void Remove(IPastState past, Func<ReadOnlySpan<byte>, bool> isChosen, PutBackTarget target, PutBackTally tally)
     {
+        if (_written.Count == 0)
+        {
+            return;
+        }
+
         if (_written.Count > TransferLimits.PutBackCheckedKeysMax)
         {
             Warn("it has put back too many keys");
@@ -32,7 +37,7 @@ internal sealed class RevivedKeys(LaterChanges before, TextWriter output)
 
         try
         {
-            foreach (var ofDatabase in _written.Count == 0 ? [] : past.FindRevived(isChosen, target.NowMs).Where(IsOfThisRun).GroupBy(static pair => pair.Key.Database))
+            foreach (var ofDatabase in past.FindRevived(isChosen, target.NowMs).Where(IsOfThisRun).GroupBy(static pair => pair.Key.Database))
             {
                 List<Request> requests = [.. ofDatabase.Select(static pair => Deletion(Encoding.Latin1.GetBytes(pair.Key.Key), pair.Value.RevivedRevision))];
                 foreach (var batch in requests.Chunk(TransferLimits.PutBackBatchKeys))

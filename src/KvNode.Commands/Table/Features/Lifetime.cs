@@ -1,16 +1,5 @@
 namespace KvNode.Commands.Table.Features;
 
-/// <summary>The conditions of EXPIRE.</summary>
-[Flags]
-internal enum TtlCondition
-{
-    None = 0,
-    Nx = 1,
-    Xx = 2,
-    Gt = 4,
-    Lt = 8,
-}
-
 /// <summary>The end that clients have given a lost key's old value, by deleting it, replacing it, or setting its TTL. All times are wall times.</summary>
 /// <remarks>The reader of the log does not know the old TTL, on which <c>EXPIRE … GT</c> depends. But each such write only raises an expiry time, lowers it,
 /// or sets it. So two bounds describe any number of them.</remarks>
@@ -36,19 +25,10 @@ internal readonly record struct Lifetime(long AliveAtMs, long EarliestMs, long L
     /// <param name="ownEndMs">The value's end in the restored state. It is later than <see cref="AliveAtMs"/>.</param>
     public long EndOf(long ownEndMs) => ownEndMs == Never ? WithoutTtlMs : Math.Clamp(ownEndMs, EarliestMs, LatestMs);
 
-    /// <summary>Adds a write that sets the end, if the value is still there and meets the condition.</summary>
-    public Lifetime Then(long wallMs, long endMs, TtlCondition condition)
-    {
-        var alive = EarliestMs <= wallMs && wallMs < LatestMs ? this with { AliveAtMs = wallMs, EarliestMs = wallMs + 1 } : this;
-        return new Lifetime(alive.AliveAtMs, Next(alive.EarliestMs), Next(LatestMs), Next(WithoutTtlMs));
-
-        long Next(long currentMs) => currentMs > wallMs && (Failing(currentMs, endMs) & condition) == TtlCondition.None ? endMs : currentMs;
-    }
+    /// <summary>Leaves out the values whose own TTL has run out by this time, so that no write can renew them.</summary>
+    public Lifetime At(long wallMs) => EarliestMs <= wallMs && wallMs < LatestMs ? this with { AliveAtMs = wallMs, EarliestMs = wallMs + 1 } : this;
 
     /// <summary>Adds a write that is older than the known ones. The logs of shards are read one by one, and the key's slot may have moved between them.</summary>
     /// <remarks>A deletion still counts. A renewal has only kept the value alive until the known writes.</remarks>
     public Lifetime After(long wallMs, long endMs) => endMs <= wallMs ? Deleted : this with { AliveAtMs = Math.Min(AliveAtMs, wallMs) };
-
-    private static TtlCondition Failing(long currentMs, long endMs) =>
-        (currentMs == Never ? TtlCondition.Xx : TtlCondition.Nx) | (endMs > currentMs ? TtlCondition.Lt : TtlCondition.Gt);
 }

@@ -58,7 +58,12 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
                 }
             });
         }));
-        foreach (var log in mayHaveWipe ? logs : [])
+        if (!mayHaveWipe)
+        {
+            return;
+        }
+
+        foreach (var log in logs)
         {
             var shard = new ShardLog();
             _shards.Add(shard);

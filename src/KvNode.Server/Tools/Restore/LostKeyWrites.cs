@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
@@ -22,13 +23,14 @@ internal static class LostKeyWrites
         {
             var endMs = double.IsPositiveInfinity(end) ? Lifetime.Never : Math.Min(long.CreateSaturating(end), Lifetime.Last);
             var lifetime = known.Lifetime ?? Lifetime.Unchanged;
+
+            // A request with the old cookie renews a revived session, and must not save it.
+            var revivedRevision = known is { RevivedRevision: not 0, IsUsedAgain: false } ? Math.Max(known.RevivedRevision, revision) : known.RevivedRevision;
             return known with
             {
-                Lifetime = wallMs >= known.TimedAtMs ? lifetime.Then(wallMs, endMs, ConditionOf(row, args)) : lifetime.After(wallMs, endMs),
+                Lifetime = wallMs >= known.TimedAtMs ? Then(lifetime, row, args, wallMs, endMs) : lifetime.After(wallMs, endMs),
                 TimedAtMs = Math.Max(known.TimedAtMs, wallMs),
-
-                // A request with the old cookie renews a revived session, and must not save it.
-                RevivedRevision = endMs <= wallMs || known.RevivedRevision == 0 ? 0 : known.IsUsedAgain ? known.RevivedRevision : Math.Max(known.RevivedRevision, revision),
+                RevivedRevision = endMs <= wallMs ? 0 : revivedRevision,
             };
         }
 
@@ -63,15 +65,17 @@ internal static class LostKeyWrites
 
     private static bool IsExpire(CommandSpec row) => row.Name is "EXPIRE" or "PEXPIRE" or "EXPIREAT" or "PEXPIREAT";
 
-    private static TtlCondition ConditionOf(CommandSpec row, CommandArgs args)
+    /// <summary>Adds a write that sets the end, if the value is still there and meets the write's conditions.</summary>
+    private static Lifetime Then(Lifetime lifetime, CommandSpec row, CommandArgs args, long wallMs, long endMs)
     {
-        var condition = TtlCondition.None;
-        for (var at = 3; at < args.Count && IsExpire(row); at++)
-        {
-            condition |= Enum.Parse<TtlCondition>(WordAt(args, at), ignoreCase: true);
-        }
+        var alive = lifetime.At(wallMs);
+        return new Lifetime(alive.AliveAtMs, Next(alive.EarliestMs, args), Next(alive.LatestMs, args), Next(alive.WithoutTtlMs, args));
 
-        return condition;
+        long Next(long currentMs, CommandArgs write)
+        {
+            var storedMs = currentMs == Lifetime.Never ? 0 : currentMs;
+            return currentMs > wallMs && (!IsExpire(row) || ExpiryCommands.IsWanted(write, storedMs, endMs)) ? endMs : currentMs;
+        }
     }
 
     private static bool HasNoCondition(CommandArgs args, long optionsAt)
