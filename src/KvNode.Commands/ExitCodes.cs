@@ -66,7 +66,8 @@ internal static class ExitCodes
     /// </summary>
     public const int SyncFailed = 79;
 
-    /// <summary>Not in sysexits.h: the file of <c>kvnode backup</c>, or the archive or RDB file of a node that has stopped, may lack acknowledged writes.</summary>
+    /// <summary>Not in sysexits.h: the file of <c>kvnode backup</c>, the archive or RDB file of a node that has stopped, or a key that
+    /// <c>kvnode restore --into</c> has put back may lack acknowledged writes.</summary>
     public const int Stale = 80;
 
     /// <summary>Code, and what to tell people, in the order of the numbers; --help and docs/reference/configuration.md are made of this.</summary>
@@ -87,6 +88,6 @@ internal static class ExitCodes
         (NoPermission, "this user may not use the directory, file or port"),
         (Removed, "the cluster has removed this node"),
         (SyncFailed, "an fsync failed: nothing it should have covered was acknowledged"),
-        (Stale, "the backup may be stale: its node has no leader, is behind, or stopped without its last upload or export"),
+        (Stale, "the backup may be stale: its node has no leader, is behind, or stopped without its last upload or export; or restored keys need a check"),
     ];
 }

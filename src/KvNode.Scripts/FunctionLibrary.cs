@@ -30,11 +30,12 @@ public readonly record struct LibraryOutcome(
 /// </remarks>
 public sealed class FunctionLibrary
 {
+    private readonly byte[] _body;
     private readonly Closure _main;
     private readonly ScriptEnvironment _globals;
     private readonly Dictionary<string, IRunnable> _byName = new(StringComparer.OrdinalIgnoreCase);
 
-    private FunctionLibrary(string name, Closure main, IReadOnlyList<LibraryFunction> functions, in ScriptSettings settings)
+    private FunctionLibrary(string name, byte[] body, Closure main, IReadOnlyList<LibraryFunction> functions, in ScriptSettings settings)
     {
         FollowsRedis70 = settings.FollowsRedis70;
         LacksJsonArrayMarks = settings.LacksJsonArrayMarks;
@@ -42,6 +43,7 @@ public sealed class FunctionLibrary
         _globals = Environments.Of(settings).Functions;
         Name = name;
         Functions = functions;
+        _body = body;
         _main = main;
         foreach (var function in functions)
         {
@@ -79,7 +81,8 @@ public sealed class FunctionLibrary
 
         try
         {
-            return Register(name, new Closure(Parser.Parse(Script.BodyOf(source), "@user_function", Environments.Of(settings).Functions), []), host, settings);
+            var body = Script.BodyOf(source);
+            return Register(name, body, new Closure(Parser.Parse(body, "@user_function", Environments.Of(settings).Functions), []), host, settings);
         }
         catch (SyntaxException e)
         {
@@ -90,7 +93,7 @@ public sealed class FunctionLibrary
     /// <summary>One of the functions, whose name may be in any letter case; null when there is none.</summary>
     public IRunnable? Find(string function) => _byName.GetValueOrDefault(function);
 
-    private static LibraryOutcome Register(string name, Closure main, IScriptHost host, in ScriptSettings settings)
+    private static LibraryOutcome Register(string name, byte[] body, Closure main, IScriptHost host, in ScriptSettings settings)
     {
         // A stored library is loaded again at later cluster levels, and must have the same functions then.
         using var run = new ScriptRun(Environments.Of(settings).Functions, host, settings with { HasUnguardedMath = true }, "");
@@ -101,7 +104,7 @@ public sealed class FunctionLibrary
             : functions.Length == 0 ? "No functions registered"
             : null;
         return new LibraryOutcome(
-            problem is null ? new FunctionLibrary(name, main, functions, settings) : null,
+            problem is null ? new FunctionLibrary(name, body, main, functions, settings) : null,
             problem is null ? [] : Script.ErrorOf(problem),
             run.Machine.StepsUsed,
             run.Machine.BytesUsed,
@@ -146,6 +149,8 @@ public sealed class FunctionLibrary
     private sealed class Runnable(FunctionLibrary library, LibraryFunction function) : IRunnable
     {
         public ScriptFlags Flags => function.Flags;
+
+        public ReadOnlySpan<byte> Source => library._body;
 
         public ScriptOutcome Run(
             IScriptHost host, ReadOnlySpan<byte[]> keys, ReadOnlySpan<byte[]> arguments, in ScriptSettings settings)

@@ -14,6 +14,7 @@ public sealed class Script : IRunnable
     /// <summary>A run only borrows a key or an argument of up to so many bytes.</summary>
     public const int BorrowedBytesMax = LuaString.UnsharedBytesMax;
 
+    private readonly byte[] _body;
     private readonly Closure _main;
 
     // The parser looks the globals up, so other globals need another tree.
@@ -23,6 +24,7 @@ public sealed class Script : IRunnable
 
     private Script(byte[] body, string sha1)
     {
+        _body = body;
         _main = Parse(body, Environments.Current);
         _mainOfRedis70 = new(() => Parse(body, Environments.Redis70), LazyThreadSafetyMode.PublicationOnly);
         _mainOfRedis74 = new(() => Parse(body, Environments.Redis74), LazyThreadSafetyMode.PublicationOnly);
@@ -38,6 +40,9 @@ public sealed class Script : IRunnable
 
     /// <summary>The flags of that line.</summary>
     public ScriptFlags Flags { get; private init; }
+
+    /// <inheritdoc/>
+    public ReadOnlySpan<byte> Source => _body;
 
     /// <summary>The name of a source for <c>EVALSHA</c>.</summary>
 #pragma warning disable CA5350 // Redis chose SHA-1, and nothing here is kept secret by it.
@@ -145,6 +150,9 @@ public interface IRunnable
 {
     /// <summary>Its declared properties.</summary>
     ScriptFlags Flags { get; }
+
+    /// <summary>The text of the script, or of the function's whole library, without the header.</summary>
+    ReadOnlySpan<byte> Source { get; }
 
     /// <summary>Runs it on the calling thread, which needs 1 MiB of free stack.</summary>
     /// <param name="host">The server. Its exceptions end the run and reach the caller.</param>

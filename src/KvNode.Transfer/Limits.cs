@@ -173,8 +173,11 @@ internal static class TransferLimits
     /// <summary>That tool names so many keys of each outcome.</summary>
     public const int PutBackShownKeysMax = 5;
 
-    /// <summary>Up to so many keys, <c>kvnode restore --into</c> checks whether a client has deleted them while it ran. It keeps a hash of each.</summary>
-    public const int PutBackCheckedKeysMax = 2_000_000;
+    /// <summary>That tool remembers the lost keys in a filter of so many bits, so that the applications' new keys cost it no memory.</summary>
+    public const int PutBackFilterBits = 1 << 27;
+
+    /// <summary>That tool reads the log so often after it has put the keys back, if clients keep writing the keys that it must correct.</summary>
+    public const int PutBackChecksMax = 5;
 
     /// <summary>The longest key that this tool shows.</summary>
     public const int PutBackShownKeyBytesMax = 128;

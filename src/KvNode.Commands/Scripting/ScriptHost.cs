@@ -299,6 +299,11 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     private void NoteRead(CommandSpec spec, CommandArgs args)
     {
         HasRead = true;
+        if (state.Journal is { } journal && _writes is not null)
+        {
+            journal.AddRead(_writes, spec, args);
+        }
+
         if (Caching is { } client)
         {
             TrackedReads.NoteInScript(client, spec, args, _view);

@@ -196,6 +196,7 @@ internal sealed class ScriptRunner : IFeature
         host.Mark = writes?.Mark() ?? default;
         var messages = channels?.Mark() ?? 0;
         var journaled = _state.Journal?.Count ?? 0;
+        _state.Journal?.BeginScript(script);
         host.Caching = TrackedReads.CallerOf(reply);
         host.Caching?.BeginScript(view, keys);
         var outcome = NameLimitOfUser(script.Run(host, keys, arguments, settings), ofCluster, user);

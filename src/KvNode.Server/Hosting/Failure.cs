@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Commands;
+using KvNode.Commands.Table.Features;
 using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
@@ -35,6 +36,7 @@ internal sealed record Failure(int ExitCode, string Message)
         NodeRemovedException => new(ExitCodes.Removed, exception.Message),
         NativeLibraryMissingException or DllNotFoundException => new(ExitCodes.LibraryMissing, exception.Message),
         OneShardException => new(ExitCodes.OneShard, exception.Message),
+        StaleKeysException => new(ExitCodes.Stale, exception.Message),
         DirectoryLockedException => new(ExitCodes.InUse, exception.Message),
         ListenException { InnerException: { } cause } => Of(cause) with { Message = exception.Message },
         CannotCreateException => new(ExitCodes.CannotCreate, exception.Message),

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.TimeSeries;
@@ -33,6 +34,9 @@ internal sealed class DraftValue(PutBackTarget target, int database, byte[] name
     private ArgRange[] _ranges = new ArgRange[16];
     private int _count;
     private bool _hasBegun;
+
+    /// <summary>The rename has the <see cref="ReturnMark"/>.</summary>
+    public bool IsMarked { get; init; }
 
     public void Dispose() => _commands.Dispose();
 
@@ -144,7 +148,8 @@ internal sealed class DraftValue(PutBackTarget target, int database, byte[] name
     private ServerReply Publish(long expireAtMs, bool replaces)
     {
         var expiry = expireAtMs == 0 ? CommandArgs.Encode([.. "PERSIST"u8], _draft) : CommandArgs.Encode([.. "PEXPIREAT"u8], _draft, CommandNumbers.Text(expireAtMs));
-        var rename = CommandArgs.Encode(replaces ? [.. "RENAME"u8] : [.. "RENAMENX"u8], _draft, name);
+        var unlessExists = IsMarked ? ReturnMark.Rename : "RENAMENX"u8;
+        var rename = CommandArgs.Encode(replaces ? [.. "RENAME"u8] : [.. unlessExists], _draft, name);
         var reply = Transact([.. expiry, .. rename, .. CommandArgs.Encode([.. "UNLINK"u8], _draft)], 3).Items[1];
         return reply.IsError && reply.ToString().StartsWith("ERR no such key", StringComparison.Ordinal) ? PutBackTarget.Unknown : reply;
     }

@@ -12,6 +12,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
 {
     private readonly SyncRules _rules = SyncOptions.Of(order.Rules, source: null, order.Target).Rules;
     private readonly PutBackTally _tally = new(order, output);
+    private readonly KeyFilter _chosen = new();
 
     // No prefix here begins with another one, so no key is walked twice.
     private readonly byte[][] _prefixes =
@@ -25,6 +26,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
     /// <exception cref="FileNotFoundException">The state has no key with one of the prefixes.</exception>
     /// <exception cref="IOException">The target has failed, or has refused a key.</exception>
     /// <exception cref="UnauthorizedAccessException">The target's user lacks a right.</exception>
+    /// <exception cref="StaleKeysException">The keys are back, but the operator must check some.</exception>
     public void Run(IPastState past)
     {
         using var target = new PutBackTarget(order.Target);
@@ -34,14 +36,15 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         var (total, databases, unmatched) = Survey(past);
 
         // A time that is far too early has no key at all, and the warning then names the right one.
-        var later = past.ReadLaterWrites(_rules.Keys.Has, databases, startMs);
+        var later = past.ReadLaterWrites(_rules.Keys.Has, _chosen.MayContain, databases, startMs);
         RequireKeys(total, unmatched);
-        _tally.Begin(total, later is null ? null : later with { Keys = AtTarget(later.Keys) });
+        later = later is null ? null : later with { Keys = AtTarget(later.Keys) };
+        _tally.Begin(total, later);
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
-        var revived = later is not null && order is { IsDryRun: false, Replaces: false } ? new RevivedKeys(later, output) : null;
+        var corrections = later is not null && order is { IsDryRun: false, Replaces: false } ? new LateCorrections(past, later, target, _tally) : null;
         try
         {
-            using var writer = new PutBackWriter(order, _rules, target, _tally) { Written = revived is null ? null : revived.AddWritten };
+            using var writer = new PutBackWriter(order, _rules, target, _tally) { MarksKeys = corrections is not null };
             Walk(past, (store, view, key) =>
             {
                 if (_rules.Keys.Has(key))
@@ -59,12 +62,22 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
             throw;
         }
 
-        revived?.Remove(past, _rules.Keys.Has, target, _tally);
+        if (corrections is not null)
+        {
+            output.WriteLine("the keys are back; looking for deletions and TTLs that clients have sent meanwhile");
+        }
+
+        var problem = corrections?.Run(target.NowMs);
         Invariant.Check(_tally.Total == total, "each key has one outcome");
         _tally.Report();
         if (_tally[KeyOutcome.Refused] > 0)
         {
             throw new IOException($"not complete: {order.Target} has refused {PutBackTally.Keys(_tally[KeyOutcome.Refused])}");
+        }
+
+        if (problem is not null)
+        {
+            throw new StaleKeysException($"the keys are back, but {problem}");
         }
     }
 
@@ -94,7 +107,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         {
             var name = Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key)));
             var target = (_rules.Databases.GetValueOrDefault(source.Database, source.Database), name);
-            atTarget[target] = target == source ? later : new LaterKey(Lifetime: null, HasOtherWrite: true);
+            atTarget[target] = target == source ? later : new LaterKey(Lifetime: null, LostWrite.Command);
         }
 
         return atTarget;
@@ -111,6 +124,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
             if (_rules.Keys.Has(key))
             {
                 total++;
+                _chosen.Add(view.Database, key);
                 _ = databases.Add(view.Database);
             }
 

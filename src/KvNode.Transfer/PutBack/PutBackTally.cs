@@ -28,15 +28,26 @@ internal enum KeyOutcome
     Refused,
 }
 
+/// <summary>The result for a key that has missed a client's deletion or TTL while the tool ran.</summary>
+internal enum Correction
+{
+    Deleted,
+
+    /// <summary>It has got the client's TTL.</summary>
+    Retimed,
+
+    /// <summary>The operator must decide.</summary>
+    Open,
+}
+
 /// <summary>Counts the keys of each outcome, and keeps a few names for the report.</summary>
 internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 {
-    private readonly long[] _counts = new long[Enum.GetValues<KeyOutcome>().Length];
-    private readonly List<(KeyOutcome Outcome, string Text)> _examples = [];
+    private readonly Dictionary<KeyOutcome, Group> _outcomes = GroupsOf<KeyOutcome>();
+    private readonly Dictionary<Correction, Group> _corrections = GroupsOf<Correction>();
 
-    // The keys that come back although a client has written or deleted them after the deletion.
-    private readonly List<string> _changedExamples = [];
-    private long _changed;
+    // The keys that come back although they have missed a write after the deletion.
+    private readonly Dictionary<LostWrite, Group> _lostWrites = GroupsOf<LostWrite>();
     private LaterChanges? _later;
 
     // The number of all keys; 0 while the state is being built.
@@ -44,7 +55,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 
     public long Total { get; private set; }
 
-    public long this[KeyOutcome outcome] => _counts[(int)outcome];
+    public long this[KeyOutcome outcome] => _outcomes[outcome].Count;
 
     /// <summary>A key for people, with its database unless that is 0.</summary>
     public static string Describe(int database, ReadOnlySpan<byte> key)
@@ -67,38 +78,30 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     public void Add(KeyOutcome outcome, int database, ReadOnlySpan<byte> key, string? reason = null)
     {
         Total++;
-        if (++_counts[(int)outcome] <= TransferLimits.PutBackShownKeysMax)
-        {
-            _examples.Add((outcome, reason is null ? Describe(database, key) : $"{Describe(database, key)} ({PrintableText.Of(reason)})"));
-        }
-
+        _outcomes[outcome].Add(database, key, reason);
         var comesBack = outcome == KeyOutcome.Written || (outcome == KeyOutcome.Existing && order.Replaces);
-        var isChanged = comesBack && _later?.Of(database, key) is { } later && (later.HasOtherWrite || order.Replaces);
-        if (isChanged && ++_changed <= TransferLimits.PutBackShownKeysMax)
+        if (comesBack && LostWriteOf(database, key) is var lost and not LostWrite.None)
         {
-            _changedExamples.Add(Describe(database, key));
+            AddLostWrite(lost, database, key);
         }
-
-        if (order.ListsKeys)
+        else
         {
-            using var name = new RespWriter();
-            Monitors.Quote(name, key, bytesMax: int.MaxValue);
-            output.WriteLine($"{(isChanged ? "changed" : WordFor(outcome))}\t{database}\t\"{Encoding.Latin1.GetString(name.Written)}\"");
+            List(WordFor(outcome), database, key);
         }
     }
 
-    /// <summary>A key that was counted as written is deleted again.</summary>
-    public void TakeBack(int database, ReadOnlySpan<byte> key)
+    /// <summary>A key has come back without this write.</summary>
+    public void AddLostWrite(LostWrite lost, int database, ReadOnlySpan<byte> key)
     {
-        Total--;
-        _counts[(int)KeyOutcome.Written]--;
-        if (_later?.Of(database, key) is { HasOtherWrite: true })
-        {
-            _changed--;
-            _ = _changedExamples.Remove(Describe(database, key));
-        }
+        _lostWrites[lost].Add(database, key);
+        List(lost == LostWrite.Command ? "changed" : "sought", database, key);
+    }
 
-        Add(KeyOutcome.Superseded, database, key);
+    /// <summary>The key has its outcome already.</summary>
+    public void AddCorrection(Correction correction, int database, ReadOnlySpan<byte> key, string? reason = null)
+    {
+        _corrections[correction].Add(database, key, reason);
+        List(correction switch { Correction.Deleted => "removed", Correction.Retimed => "retimed", _ => "check" }, database, key);
     }
 
     /// <summary>Any thread. The target may already have keys whose replies are still on their way.</summary>
@@ -111,15 +114,20 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     {
         if (order.IsDryRun)
         {
-            Name(KeyOutcome.Written, "missing now");
+            Name(_outcomes[KeyOutcome.Written], "missing now");
         }
 
-        Name(KeyOutcome.Existing, order.Replaces ? "to be replaced" : "kept as they are now");
-        Name(KeyOutcome.Superseded, $"deleted or overwritten by a client after {_later?.Deletion}, so only --replace puts them back");
-        Name(KeyOutcome.Feed, "change feeds, which FEED CREATE makes again");
-        Name(KeyOutcome.Refused, "refused");
+        Name(_outcomes[KeyOutcome.Existing], order.Replaces ? "to be replaced" : "kept as they are now");
+        Name(_outcomes[KeyOutcome.Superseded], $"deleted or overwritten by a client after {_later?.Deletion}, so only --replace puts them back");
+        Name(_outcomes[KeyOutcome.Feed], "change feeds, which FEED CREATE makes again");
+        Name(_outcomes[KeyOutcome.Refused], "refused");
+        Name(_corrections[Correction.Deleted], "removed again, because a client had deleted them just before their return");
+        Name(_corrections[Correction.Retimed], "given the TTL that a client had sent just before their return");
         var effect = order.IsDryRun ? "would be put back" : "put back";
-        Name($"WARNING: {Keys(_changed)} {effect}, although written or deleted by a client after {_later?.Deletion}", _changedExamples, _changed);
+        var (changed, sought) = (_lostWrites[LostWrite.Command], _lostWrites[LostWrite.SkippedByScript]);
+        Name(changed, $"WARNING: {Keys(changed.Count)} {effect}, although written or deleted by a client after {_later?.Deletion}");
+        Name(sought, $"WARNING: {Keys(sought.Count)} {effect}, although sought after {_later?.Deletion} by a script that may then have skipped a DEL, as in a logout");
+        Name(_corrections[Correction.Open], "CHECK these keys, and delete those that must not be there");
         var written = this[KeyOutcome.Written] + (order.Replaces ? this[KeyOutcome.Existing] : 0);
         var done = written == 1 ? "was" : "were";
         List<string> parts = [$"{Keys(written)} {(order.IsDryRun ? "would be" : done)} put back"];
@@ -143,8 +151,12 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
             parts.Add(Phrase(KeyOutcome.Feed, "feed is left out", "feeds are left out"));
         }
 
-        output.WriteLine($"{string.Join(", ", parts)}.");
+        var removed = _corrections[Correction.Deleted].Count;
+        output.WriteLine($"{string.Join(", ", parts)}.{(removed == 0 ? "" : $" Then {Keys(removed)} {(removed == 1 ? "was" : "were")} removed again.")}");
     }
+
+    private static Dictionary<T, Group> GroupsOf<T>()
+        where T : struct, Enum => Enum.GetValues<T>().ToDictionary(static kind => kind, static _ => new Group());
 
     private string Phrase(KeyOutcome outcome, string ofOne, string ofMany) =>
         string.Create(CultureInfo.InvariantCulture, $"{this[outcome]:n0} {(this[outcome] == 1 ? ofOne : ofMany)}");
@@ -159,15 +171,46 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         _ => "refused",
     };
 
-    private void Name(KeyOutcome outcome, string title) =>
-        Name(title, [.. _examples.Where(example => example.Outcome == outcome).Select(static example => example.Text)], this[outcome]);
-
-    private void Name(string title, List<string> names, long count)
+    /// <summary><c>--replace</c> also undoes the deletions and TTLs.</summary>
+    private LostWrite LostWriteOf(int database, ReadOnlySpan<byte> key) => _later?.Of(database, key) switch
     {
-        if (count > 0)
+        null => LostWrite.None,
+        { Lifetime: not null } when order.Replaces => LostWrite.Command,
+        { Lost: var lost } => lost,
+    };
+
+    private void List(string word, int database, ReadOnlySpan<byte> key)
+    {
+        if (order.ListsKeys)
         {
-            var more = string.Create(CultureInfo.InvariantCulture, $" and {count - names.Count:n0} more{(order.ListsKeys ? "" : " (--list names all)")}");
-            output.WriteLine($"{title}: {string.Join(", ", names)}{(count > names.Count ? more : "")}");
+            using var name = new RespWriter();
+            Monitors.Quote(name, key, bytesMax: int.MaxValue);
+            output.WriteLine($"{word}\t{database}\t\"{Encoding.Latin1.GetString(name.Written)}\"");
+        }
+    }
+
+    private void Name(Group group, string title)
+    {
+        if (group.Count > 0)
+        {
+            var more = string.Create(CultureInfo.InvariantCulture, $" and {group.Count - group.Names.Count:n0} more{(order.ListsKeys ? "" : " (--list names all)")}");
+            output.WriteLine($"{title}: {string.Join(", ", group.Names)}{(group.Count > group.Names.Count ? more : "")}");
+        }
+    }
+
+    /// <summary>The number of some keys, and the first names.</summary>
+    private sealed class Group
+    {
+        public long Count { get; private set; }
+
+        public List<string> Names { get; } = [];
+
+        public void Add(int database, ReadOnlySpan<byte> key, string? reason = null)
+        {
+            if (++Count <= TransferLimits.PutBackShownKeysMax)
+            {
+                Names.Add(reason is null ? Describe(database, key) : $"{Describe(database, key)} ({PrintableText.Of(reason)})");
+            }
         }
     }
 }

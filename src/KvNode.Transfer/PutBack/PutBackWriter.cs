@@ -19,8 +19,24 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
     // At the target, of all keys of the batch.
     private int _database;
 
-    /// <summary>Hears of each key that the target has taken.</summary>
-    public Action<int, byte[]>? Written { get; init; }
+    /// <summary>The keys that keep their names get the <see cref="ReturnMark"/>.</summary>
+    public bool MarksKeys { get; init; }
+
+    /// <returns>False: the payload would be too long, would lack the rules of a time series, or could be misread by a Redis.</returns>
+    public static bool TryDump(RespWriter payload, KeyspaceView view, byte[] key, ValueKind kind)
+    {
+        payload.Reset();
+        try
+        {
+            var type = DataType.Of(kind);
+            return !type.HasLinks(view, key) && type.Rdb?.RefusalOfLength(view, key, payload.BytesMax) is null
+                && ValueDump.TryWrite(payload, view, key, kind) && ValueDump.RefusalOf(view, key, kind) is null;
+        }
+        catch (ReplyTooLargeException)
+        {
+            return false;
+        }
+    }
 
     public void Dispose() => _payload.Dispose();
 
@@ -50,16 +66,16 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         }
         else if (ExpiryOf(view, info, name) is var expiry && earlier is not null && expiry != 0 && expiry <= target.NowMs)
         {
-            Queue(Exists(name) with { IfMissing = expiry == OwnEndOf(view, info) ? KeyOutcome.Expired : KeyOutcome.Superseded });
+            Queue(Exists(name) with { IfMissing = expiry == Lifetime.EndIn(view, info) ? KeyOutcome.Expired : KeyOutcome.Superseded });
         }
         else if (order.IsDryRun)
         {
             Queue(Exists(name));
         }
-        else if (TryDump(view, key, info.Kind))
+        else if (TryDump(_payload, view, key, info.Kind))
         {
             var time = CommandNumbers.Text(expiry);
-            byte[][] words = [[.. "RESTORE"u8], name, time, _payload.Written.ToArray(), [.. "ABSTTL"u8]];
+            byte[][] words = [[.. "RESTORE"u8], name, time, _payload.Written.ToArray(), [.. IsMarked(view, key, name) ? ReturnMark.AbsoluteTtl : "ABSTTL"u8]];
             Queue(new Request(name, CommandArgs.Encode(order.Replaces ? [.. words, [.. "REPLACE"u8]] : words)));
         }
         else
@@ -91,8 +107,6 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
 
     private static Request Exists(byte[] name) => new(name, CommandArgs.Encode([.. "EXISTS"u8], name));
 
-    private static long OwnEndOf(StoreReadView view, in KeyInfo info) => info.ExpireAtMs == 0 ? Lifetime.Never : view.ClockOffset.ToWall(info.ExpireAtMs);
-
     private static bool IsFinal(ServerReply reply) => reply.IsError && TargetError.KindOf(reply.ToString()) is TargetErrorKind.Final or TargetErrorKind.Elsewhere;
 
     /// <summary>A RESTORE with a time in the past would bring nothing, and with REPLACE it would delete the newer key.</summary>
@@ -103,32 +117,18 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
     }
 
     /// <returns>The wall time; 0: never.</returns>
-    private long ExpiryOf(StoreReadView view, in KeyInfo info, byte[] name) => (tally.LifetimeOf(_database, name) ?? Lifetime.Unchanged).EndOf(OwnEndOf(view, info)) switch
+    private long ExpiryOf(StoreReadView view, in KeyInfo info, byte[] name) => (tally.LifetimeOf(_database, name) ?? Lifetime.Unchanged).EndOf(Lifetime.EndIn(view, info)) switch
     {
         Lifetime.Never => 0,
         var endMs => Math.Max(endMs, 1),
     };
 
+    private bool IsMarked(StoreReadView view, byte[] key, byte[] name) => MarksKeys && view.Database == _database && key.AsSpan().SequenceEqual(name);
+
     private void Queue(Request request)
     {
         _batch.Add(request);
         _batchBytes += request.Commands.Length;
-    }
-
-    /// <returns>False: the payload would be too long, would lack the rules of a time series, or could be misread by a Redis.</returns>
-    private bool TryDump(KeyspaceView view, byte[] key, ValueKind kind)
-    {
-        _payload.Reset();
-        try
-        {
-            var type = DataType.Of(kind);
-            return !type.HasLinks(view, key) && type.Rdb?.RefusalOfLength(view, key, _payload.BytesMax) is null
-                && ValueDump.TryWrite(_payload, view, key, kind) && ValueDump.RefusalOf(view, key, kind) is null;
-        }
-        catch (ReplyTooLargeException)
-        {
-            return false;
-        }
     }
 
     private void WriteByCommands(StoreReadView view, byte[] key, byte[] name)
@@ -154,7 +154,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
                 throw new UnauthorizedAccessException($"the large value of {PutBackTally.Describe(_database, name)} needs transactions: {refusal}");
             }
 
-            using var draft = new DraftValue(target, _database, name);
+            using var draft = new DraftValue(target, _database, name) { IsMarked = IsMarked(view, key, name) };
             reply = draft.Write(view, key, info, ExpiryOf(view, info, name), rules.Keys, order.Replaces);
         }
 
@@ -190,10 +190,6 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         else
         {
             tally.Add(ifMissing, _database, name);
-            if (ifMissing == KeyOutcome.Written)
-            {
-                Written?.Invoke(_database, name);
-            }
         }
     }
 

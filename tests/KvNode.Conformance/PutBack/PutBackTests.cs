@@ -225,6 +225,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
         Assert.Contains("3 keys were put back, 0 exist and stay, 0 have expired, 7 stay deleted.", output, StringComparison.Ordinal);
         Assert.DoesNotContain("knows no deletion", output, StringComparison.Ordinal);
+        Assert.DoesNotContain("sought", output, StringComparison.Ordinal);
         client.Expect("KEYS shop:*", "['shop:plain', 'shop:read', 'shop:unmet']");
 
         _ = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:ada:", "--to-time", time);
@@ -357,32 +358,23 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         string PutBack() => _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
     }
 
-    /// <summary>The keys of database 1 go last. The relay before it holds the tool while those of database 0 are back.</summary>
     [Fact]
-    public void AKeyThatAClientDeletesWhileTheToolRunsStaysDeleted()
+    public void AKeyThatAScriptMayHaveWantedToDeleteIsNamed()
     {
+        const string Logout = "if redis.call('GET', keys[1]) then return redis.call(\"del\", keys[1]) end return 0";
         using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
         using var client = source.Connect();
-        client.Expect("MSET shop:del 1 shop:script 1 shop:ada:1 1 shop:renamed 1 shop:set 1 shop:plain 1 shop:slid 1 shop:used 1; HSET shop:hash a 1", "+OK :1");
-        client.Expect("SETRANGE shop:long 700000 x; SELECT 1; SET shop:the-last 1", ":700001 +OK +OK");
+        client.Expect("MSET shop:eval 1 shop:function 1 shop:hdel 1 shop:plain 1 shop:renewed 1", "+OK");
+        var sha = client.Call("SCRIPT", "LOAD", $"local keys = KEYS {Logout}").Text;
+        Assert.Equal("shop", client.Call("FUNCTION", "LOAD", $"#!lua name=shop\nredis.register_function('logout', function(keys) {Logout} end)").Text);
         PutBackRig.AwaitArchive(client);
         var time = PutBackRig.Now(client);
-        client.Expect("FLUSHALL; SELECT 0", "+OK +OK");
-        PutBackRig.AwaitArchive(client);
-        using var afterReturn = new HoldingRelay(source.Port, "the-last");
-        using var beforeReturn = new HoldingRelay(afterReturn.Port, "kvnode-restore-");
-        using var tool = _rig.Start(_rig.Archive, beforeReturn.Port, "--only", "shop:", "--to-time", time);
-        beforeReturn.WhileHeld(() =>
-        {
-            client.Expect("DEL shop:del shop:hash shop:long shop:renamed shop:set shop:slid shop:used; PDEL shop:ada:*", ":0 :0");
-            client.Expect("EVAL return(redis.call('DEL',KEYS[1])) 1 shop:script; SET draft new; RENAME draft shop:renamed", ":0 +OK +OK");
-        });
-        afterReturn.WhileHeld(() =>
-            client.Expect("SET shop:set new; EXPIRE shop:slid 9000; EXPIRE shop:slid 1 GT; INCR shop:used; EXPIRE shop:used 9000", "+OK :1 :0 :2 :1"));
-        Assert.Equal(0, tool.WaitForExit(RedisServers.Patience));
-        client.Expect("KEYS shop:*; MGET shop:renamed shop:set shop:used", "['shop:plain', 'shop:renamed', 'shop:set', 'shop:used'] ['new', 'new', '2']");
-        Assert.StartsWith("WARNING: check 'shop:used'.", Assert.Single(tool.OutputText.Split('\n'), static line => line.Contains("WARNING", StringComparison.Ordinal)), StringComparison.Ordinal);
-        Assert.Contains("4 keys were put back, 1 exists and stays, 0 have expired, 6 stay deleted.", tool.OutputText, StringComparison.Ordinal);
+        client.Expect($"PDEL shop:*; EVALSHA {sha} 1 shop:eval; FCALL logout 1 shop:function", ":5 :0 :0");
+        client.Expect("EVAL return(redis.call('EXISTS',KEYS[1])==1)and(redis.call('EXPIRE',KEYS[1],9)) 1 shop:renewed", "nil");
+        client.Expect("EVAL return(redis.call('EXISTS',KEYS[1])==1)and(redis.call('HDEL',KEYS[1],9)) 1 shop:hdel", "nil");
+        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list");
+        Assert.Contains("sought\t0\t\"shop:eval\"\nsought\t0\t\"shop:function\"\nback\t0\t\"shop:hdel\"\n", output, StringComparison.Ordinal);
+        Assert.Matches("WARNING: 2 keys put back, although sought after .* DEL.*: 'shop:eval', 'shop:function'\n5 keys were put back", output);
     }
 
     [Fact]

@@ -1,3 +1,5 @@
+using KvNode.Storage;
+
 namespace KvNode.Commands.Table.Features;
 
 /// <summary>The end that clients have given a lost key's old value, by deleting it, replacing it, or setting its TTL. All times are wall times.</summary>
@@ -18,6 +20,9 @@ internal readonly record struct Lifetime(long AliveAtMs, long EarliestMs, long L
     public static Lifetime Unchanged => new(AliveAtMs: 0, EarliestMs: 0, Last, Never);
 
     public static Lifetime Deleted => default;
+
+    /// <summary>The end of a key that the view has.</summary>
+    public static long EndIn(KeyspaceView view, in KeyInfo info) => info.ExpireAtMs == 0 ? Never : view.ClockOffset.ToWall(info.ExpireAtMs);
 
     /// <summary>Whether the value is gone by this time, whatever its own TTL was.</summary>
     public bool HasEndedBy(long wallMs) => Math.Max(LatestMs, WithoutTtlMs) <= wallMs;

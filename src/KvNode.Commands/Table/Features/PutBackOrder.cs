@@ -1,4 +1,3 @@
-using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
@@ -33,47 +32,20 @@ internal interface IPastState
     void Visit(Action<Store, SlotSet> read);
 
     /// <summary>Reads the archive's log after this state, and refuses a state that lacks writes which a later deletion has removed.</summary>
+    /// <param name="mayBeLost">False if this state lacks the key in that database.</param>
     /// <param name="databases">The databases in which this state has chosen keys.</param>
     /// <param name="startMs">The tool began at this time. It must know each write that was acknowledged before.</param>
     /// <returns>Null: no later deletion of these keys is known.</returns>
-    LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases, long startMs);
+    LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, Func<int, ReadOnlySpan<byte>, bool> mayBeLost, IReadOnlySet<int> databases, long startMs);
 
-    /// <summary>Reads the log again after <see cref="ReadLaterWrites"/>, with each write that was acknowledged before a time.</summary>
-    /// <returns>The keys that have returned although a client had deleted them.</returns>
-    Dictionary<(int Database, string Key), LaterKey> FindRevived(Func<ReadOnlySpan<byte>, bool> isChosen, long untilMs);
+    /// <summary>Continues after <see cref="ReadLaterWrites"/>, up to each write that was acknowledged before a time.</summary>
+    /// <returns>The keys that the tool has put back, and that may lack a client's write.</returns>
+    /// <exception cref="IOException">The archive does not reach that time, or has too many keys.</exception>
+    List<ReturnedKey> ReadOn(long untilMs);
 
     /// <returns>Takes the number of keys that are done.</returns>
     Action<long> BeginProgress(string step, long keys);
 }
 
-/// <summary>The keys that clients have written or deleted after a <see cref="Wipe"/>.</summary>
-/// <param name="Deletion">The wipe, for people.</param>
-/// <param name="Keys">A name has one character for each byte.</param>
-/// <param name="Wipes">The later wipes of a part of these keys, such as the sessions of one user.</param>
-internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), LaterKey> Keys, WipeSet Wipes)
-{
-    /// <returns>Null: no client has touched the key.</returns>
-    public LaterKey? Of(int database, ReadOnlySpan<byte> key) => Wipes.Deletes(database, key) ? new LaterKey(Lifetime.Deleted, HasOtherWrite: false)
-        : Keys.Count > 0 && Keys.TryGetValue((database, Encoding.Latin1.GetString(key)), out var known) ? known : null;
-}
-
-/// <summary>The writes to one key after a wipe.</summary>
-/// <param name="Lifetime">Null: they leave the old value's TTL as it was.</param>
-/// <param name="HasOtherWrite">One of them, such as an HDEL, would have changed the old value, and a restore does not repeat it.</param>
-internal readonly record struct LaterKey(Lifetime? Lifetime, bool HasOtherWrite)
-{
-    /// <summary>The wall time of the latest write in <see cref="Lifetime"/>.</summary>
-    public long TimedAtMs { get; init; }
-
-    /// <summary>How often a RESTORE or a rename has put the key back.</summary>
-    public int Returns { get; init; }
-
-    /// <summary>If it has returned although a client had deleted it: the revision of that return, or of a later change of only its TTL. Otherwise 0.</summary>
-    public long RevivedRevision { get; init; }
-
-    /// <summary>The wall time of its last return.</summary>
-    public long ReturnedAtMs { get; init; }
-
-    /// <summary>A client has written the key since its return.</summary>
-    public bool IsUsedAgain { get; init; }
-}
+/// <summary>The keys are back, but some of them may lack a deletion or a TTL that a client has sent while the tool ran.</summary>
+internal sealed class StaleKeysException(string message) : Exception(message);

@@ -1,29 +1,48 @@
+using System.Buffers;
+using System.Runtime.CompilerServices;
+using System.Text;
 using KvNode.Protocol.Resp;
+using KvNode.Scripts;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Features;
 
 /// <summary>Collects the writes that have succeeded, also within a transaction or a script. Only a restore keeps one.</summary>
-/// <remarks>The work budget or a full disk can still take a write back, so the reader empties the journal only between two entries.</remarks>
+/// <remarks>It also collects the reads of scripts that can delete a key, because such a script may skip its DEL if the key is missing.
+/// The work budget or a full disk can still take a write back, so the reader empties the journal only between two entries.</remarks>
 internal sealed class WriteJournal
 {
-    private readonly List<(int Database, CommandSpec Row, long WallMs, long Revision, byte[] Command)> _writes = [];
+    private static readonly SearchValues<string> Deletions = SearchValues.Create(
+        [.. ((string[])["del", "delex", "getdel", "unlink"]).SelectMany(static name => (string[])[$"'{name}'", $"\"{name}\""])], StringComparison.OrdinalIgnoreCase);
+
+    private readonly ConditionalWeakTable<IRunnable, StrongBox<bool>> _canDelete = [];
+    private readonly List<(int Database, CommandSpec Row, long WallMs, WriteEffect Effect, byte[] Command)> _writes = [];
     private ArgRange[] _ranges = new ArgRange[16];
+    private bool _takesReads;
 
     /// <param name="args">They are valid during the call.</param>
-    /// <param name="revision">The write has given it to the keys that it has changed. 0: its reply was 0, as that of an EXPIRE without effect.</param>
-    public delegate void Visitor(int database, CommandSpec row, CommandArgs args, long wallMs, long revision);
+    public delegate void Visitor(int database, CommandSpec row, CommandArgs args, long wallMs, WriteEffect effect);
 
     public int Count => _writes.Count;
 
     /// <param name="replyAt">The position of the write's reply.</param>
     public void Add(WriteView view, CommandSpec row, CommandArgs args, RespWriter reply, int replyAt)
     {
-        var answer = reply.Written[replyAt..];
-        if (answer is not [(byte)'-', ..])
+        if (reply.Written[replyAt..] is not [(byte)'-', ..])
         {
-            var revision = answer.StartsWith(":0"u8) ? 0 : view.Revision;
-            _writes.Add((view.Database, row, view.ClockOffset.ToWall(view.ClockMs), revision, args.Behind(0)));
+            _writes.Add((view.Database, row, view.ClockOffset.ToWall(view.ClockMs), EffectOf(view, row, args), args.Behind(0)));
+        }
+    }
+
+    public void BeginScript(IRunnable script) =>
+        _takesReads = _canDelete.GetValue(script, static known => new(Encoding.Latin1.GetString(known.Source).AsSpan().ContainsAny(Deletions))).Value;
+
+    /// <summary>A script that may write has run this read.</summary>
+    public void AddRead(WriteView view, CommandSpec row, CommandArgs args)
+    {
+        if (_takesReads)
+        {
+            _writes.Add((view.Database, row, view.ClockOffset.ToWall(view.ClockMs), Effect: default, args.Behind(0)));
         }
     }
 
@@ -32,12 +51,35 @@ internal sealed class WriteJournal
 
     public void Drain(Visitor visit)
     {
-        foreach (var (database, row, wallMs, revision, command) in _writes)
+        foreach (var (database, row, wallMs, effect, command) in _writes)
         {
             Invariant.Check(CommandReader.TryParse(command, ref _ranges, out var args, out _), "a command that has run is whole");
-            visit(database, row, args, wallMs, revision);
+            visit(database, row, args, wallMs, effect);
         }
 
         _writes.Clear();
     }
+
+    private static WriteEffect EffectOf(WriteView view, CommandSpec row, CommandArgs args)
+    {
+        // The nodes have not done these lookups, so they must not count against the write's budget.
+        using var paused = view.Meter.Pause();
+        HashSet<int>? untouched = null;
+        foreach (var at in new KeyPositions(row, args))
+        {
+            if (view.TryGetInfo(args[at], out var info) && info.Revision != view.Revision)
+            {
+                _ = (untouched ??= []).Add(at);
+            }
+        }
+
+        return new WriteEffect(view.Revision, untouched);
+    }
+}
+
+/// <param name="Untouched">The positions of the keys that exist, and that the write has left as they were.</param>
+internal readonly record struct WriteEffect(long Revision, HashSet<int>? Untouched)
+{
+    /// <returns>0: the write has left the key as it was, as a SETNX of a key that exists does.</returns>
+    public long RevisionOf(int keyAt) => Untouched?.Contains(keyAt) == true ? 0 : Revision;
 }

@@ -11,15 +11,26 @@ using KvNode.Server.Hosting;
 namespace KvNode.Server.Tools;
 
 /// <summary>The commands of one shard after a restored state, up to the end of its archive.</summary>
-/// <param name="openCopy">Opens a copy of the state after <paramref name="restoredIndex"/>, which the caller may change.</param>
-internal sealed class LaterLog(History listed, ulong restoredIndex, Func<RestoredState> openCopy, TextWriter output)
+/// <remarks>The archive grows while the tool runs, so each <see cref="Replay"/> continues where the last one has ended.</remarks>
+/// <param name="makeCopy">Makes and opens a copy of the state after <paramref name="restoredIndex"/>, which this log may change.</param>
+internal sealed class LaterLog(History listed, ulong restoredIndex, Func<RestoredState> makeCopy, TextWriter output)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
     private readonly LoggedCommands _commands = new(CommandTable.Default);
     private History _history = listed;
+    private Func<RestoredState> _open = makeCopy;
+    private ulong _replayedIndex = restoredIndex;
 
     public HistoryId Id => _history.Id;
+
+    /// <summary>Opens the state after the last replayed entry.</summary>
+    public RestoredState OpenState()
+    {
+        var state = _open();
+        _open = state.Opener;
+        return state;
+    }
 
     /// <summary>Waits until the archive has each write that was acknowledged before a moment, and lists it again. The cluster uploads only every few seconds.</summary>
     /// <returns>Null, or the sentence for people that says where the history ends instead.</returns>
@@ -48,11 +59,11 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
         return _history.ActiveUntilMs < momentMs ? CleanStop.Describe(_history) : null;
     }
 
-    /// <summary>Visits the commands as their clients have sent them, also those that have not run.</summary>
+    /// <summary>Visits the commands that are not replayed yet, as their clients have sent them, also those that have not run.</summary>
     public void Survey(WriteJournal.Visitor visit)
     {
         var browser = new LogBrowser();
-        LoggedCommands.Visitor take = (_, database, row, args) => visit(database, row, args, _history.Clock.WallOf(browser.ClockMs), revision: 0);
+        LoggedCommands.Visitor take = (_, database, row, args) => visit(database, row, args, _history.Clock.WallOf(browser.ClockMs), effect: default);
         Walk("reading the later log", entry => browser.ProposalsOf(entry).ForEach(payload => _commands.Read(entry.Id.Index, payload.Span, take)));
     }
 
@@ -60,13 +71,18 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
     /// <remarks>The log does not tell what a script has called, whether WATCH has aborted a transaction, or whether a write has failed. So all entries run again.</remarks>
     public void Replay(WriteJournal.Visitor visit)
     {
-        using var state = openCopy();
+        if (_history.Last <= _replayedIndex)
+        {
+            return;
+        }
+
+        using var state = OpenState();
         var journal = state.BeginJournal();
-        WriteJournal.Visitor take = (database, row, args, wallMs, revision) =>
+        WriteJournal.Visitor take = (database, row, args, wallMs, effect) =>
         {
             if (RunAsCommands.SentBy(row, ref args) is var sent and not WriteCommand { RunsScript: true })
             {
-                visit(database, sent, args, wallMs, revision);
+                visit(database, sent, args, wallMs, effect);
             }
         };
         Walk("running the later log", entry =>
@@ -74,15 +90,17 @@ internal sealed class LaterLog(History listed, ulong restoredIndex, Func<Restore
             state.Apply(entry);
             journal.Drain(take);
         });
+        state.Checkpoint();
+        _replayedIndex = _history.Last;
     }
 
     private void Walk(string step, Action<LoggedEntry> take)
     {
-        var progress = new RestoreProgress(output, step, (long)(_history.Last - restoredIndex), "entries");
-        foreach (var entry in new EntryWalk(_history.Store, _history.Segments, restoredIndex + 1, _history.Last) { NeedsAll = restoredIndex > 0 }.Run())
+        var progress = new RestoreProgress(output, step, (long)(_history.Last - _replayedIndex), "entries");
+        foreach (var entry in new EntryWalk(_history.Store, _history.Segments, _replayedIndex + 1, _history.Last) { NeedsAll = _replayedIndex > 0 }.Run())
         {
             take(entry);
-            progress.Note((long)(entry.Id.Index - restoredIndex));
+            progress.Note((long)(entry.Id.Index - _replayedIndex));
         }
     }
 }

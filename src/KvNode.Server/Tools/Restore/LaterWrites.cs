@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Runtime.InteropServices;
 using System.Text;
 using KvNode.Archive;
 using KvNode.Commands.Table;
@@ -13,86 +12,86 @@ namespace KvNode.Server.Tools;
 /// <summary>Finds what clients have done to the chosen keys after the restored state, up to the end of the archive.</summary>
 /// <remarks>The first PDEL or flush of these keys is probably the one that the operator wants to undo. Writes before it are lost if the chosen time is too early.
 /// A write after it may have deleted a key on purpose, which must then stay away.</remarks>
-/// <param name="startMs">Each write that was acknowledged before this time should count.</param>
-internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, long startMs, TextWriter output)
+/// <param name="mayBeLost">False if the restored state lacks the key.</param>
+internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, Func<int, ReadOnlySpan<byte>, bool> mayBeLost, TextWriter output)
 {
-    // The memory that a key takes in a set, beside its name.
-    private const int KeyOverheadBytes = 152;
-
     private readonly RecentWipes _recent = new(order.Rules.Only);
     private readonly byte[][] _excepted = [.. order.Rules.Except.Select(Encoding.UTF8.GetBytes)];
-    private readonly List<ShardLog> _shards = [];
+    private readonly Dictionary<LaterLog, ShardLog> _shards = [];
     private readonly Dictionary<int, Wipe> _lastWipes = [];
     private readonly List<string> _blindSpots = [];
-
-    // The keys that were written after a wipe.
-    private readonly Dictionary<(int Database, string Key), LaterKey> _changed = [];
+    private readonly LaterKeys _keys = new(Limits.LaterKeysBytesMax);
 
     // The wipes that clients have sent to any shard. A slot may move on to a shard whose own log lacks them.
     private readonly WipeSet _sentWipes = new();
+    private bool _mayHaveWipe;
 
-    // The later wipes of a part of the keys, which the restore does not undo.
-    private readonly WipeSet _keptWipes = new();
-    private long _changedBytes;
+    /// <summary>The logs were replayed without a gap, and their histories have reached the wanted time.</summary>
+    public bool CanReadOn => _mayHaveWipe && _blindSpots.Count == 0;
 
-    /// <summary>The archive has reached the start, and all its entries could be read.</summary>
-    public bool HasReadAll => _blindSpots.Count == 0;
-
-    public void Read(List<LaterLog> logs)
+    /// <param name="untilMs">Each write that was acknowledged before this time should count.</param>
+    public void Read(List<LaterLog> logs, long untilMs)
     {
-        var mayHaveWipe = false;
         logs.ForEach(log => TryRead(log, () =>
         {
-            if (log.CatchUp(startMs) is { } end)
+            if (log.CatchUp(untilMs) is { } end)
             {
                 _blindSpots.Add(end);
             }
 
             log.Survey((database, row, args, wallMs, _) =>
             {
-                mayHaveWipe |= row is WriteCommand { RunsScript: true };
+                _mayHaveWipe |= row is WriteCommand { RunsScript: true };
                 if (WipeOf(database, row, args, wallMs) is { } wipe && IsOfChosenKeys(wipe))
                 {
-                    mayHaveWipe = true;
+                    _mayHaveWipe = true;
                     _sentWipes.Add(wipe);
                 }
             });
         }));
-        if (!mayHaveWipe)
+        if (!_mayHaveWipe)
         {
             return;
         }
 
         foreach (var log in logs)
         {
-            var shard = new ShardLog();
-            _shards.Add(shard);
-            TryRead(log, () => log.Replay((database, row, args, wallMs, revision) => Take(shard, database, row, args, wallMs, revision)));
+            _ = _shards.TryAdd(log, new ShardLog());
+            var shard = _shards[log];
+            TryRead(log, () => log.Replay((database, row, args, wallMs, effect) => Take(shard, database, row, args, wallMs, effect)));
         }
     }
 
     /// <returns>The deletion that the restore undoes. Null: the log has none.</returns>
     public Wipe? FindAccident(IReadOnlySet<int> databases) => FirstWipesIn(databases).Parts is [var (first, _), ..] ? first : null;
 
-    /// <inheritdoc cref="IPastState.FindRevived"/>
-    public Dictionary<(int Database, string Key), LaterKey> FindRevived()
+    /// <inheritdoc cref="IPastState.ReadOn"/>
+    public List<ReturnedKey> ListReturned()
     {
-        WarnOfBlindSpots();
-        if (_changedBytes > Limits.LaterKeysBytesMax)
+        if (_blindSpots is [var spot, ..])
         {
-            output.WriteLine("WARNING: the log has too many keys, so the tool cannot find all that clients have deleted while it ran");
+            throw new IOException(spot);
         }
 
-        return _changed.Where(static pair => pair.Value.RevivedRevision != 0).ToDictionary();
+        if (_keys.HasOverflowed)
+        {
+            throw new IOException($"clients have written more than {_keys.All.Count} of these keys");
+        }
+
+        return _keys.ListReturned(_shards.Keys.Select(static log => (Func<RestoredState>)log.OpenState));
     }
 
     /// <summary>Prints what the later writes mean for the restore, and refuses a time that is too early.</summary>
     /// <param name="databases">The databases in which the restored state has chosen keys.</param>
-    /// <exception cref="MomentNotFoundException">A real run would put back older values, which a second run then keeps.</exception>
+    /// <exception cref="MomentNotFoundException">A real run would put back older values, which a second run then keeps, or keys that clients have deleted.</exception>
     /// <returns>Null: the archive has no later deletion of these keys.</returns>
     public LaterChanges? Report(IReadOnlySet<int> databases)
     {
-        WarnOfBlindSpots();
+        foreach (var spot in _blindSpots.Distinct(StringComparer.Ordinal))
+        {
+            output.WriteLine($"WARNING: {spot}. The tool knows no deletion beyond that point");
+        }
+
         var (parts, used) = FirstWipesIn(databases);
         if (parts is not [var (first, _), ..])
         {
@@ -122,13 +121,19 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             throw new MomentNotFoundException("the time is too early, so nothing was put back. Use the --to-time above, or add --allow-early if you mean this one");
         }
 
-        if (_changedBytes > Limits.LaterKeysBytesMax)
+        if (_keys.HasOverflowed)
         {
-            output.WriteLine($"WARNING: clients have written too many keys after {RecentWipes.NameOf(first)}, so this report knows only {_changed.Count} of them");
+            var problem = $"clients have written more than {_keys.All.Count} of these keys after {RecentWipes.NameOf(first)}, which is more than one run can follow";
+            if (!order.Replaces)
+            {
+                throw new MomentNotFoundException($"{problem}. Nothing was put back. Put the keys back in parts, with longer prefixes for --only");
+            }
+
+            output.WriteLine($"WARNING: {problem}. The report does not name the others");
         }
 
-        EndUsedKeys();
-        return new LaterChanges(RecentWipes.NameOf(first), _changed, _keptWipes);
+        _keys.MarkUsedUp([.. _shards.Values.Select(static shard => shard.Wiped)]);
+        return new LaterChanges(RecentWipes.NameOf(first), _keys.All, _keys.KeptWipes);
     }
 
     /// <returns>Null: it is another command.</returns>
@@ -140,31 +145,10 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         _ => null,
     };
 
-    private void WarnOfBlindSpots()
-    {
-        foreach (var spot in _blindSpots.Distinct(StringComparer.Ordinal))
-        {
-            output.WriteLine($"WARNING: {spot}. The tool knows no deletion beyond that point");
-        }
-    }
-
-    /// <summary>A key that has come back, and that clients have then emptied, must not come back again. A queue would deliver its jobs twice.</summary>
-    private void EndUsedKeys()
-    {
-        foreach (var (name, later) in _changed.Where(static pair => pair.Value.IsUsedAgain))
-        {
-            var key = Encoding.Latin1.GetBytes(name.Key);
-            if (!_shards.Exists(shard => shard.Wiped.DeletesSince(name.Database, key, later.ReturnedAtMs)))
-            {
-                _changed[name] = later with { Lifetime = Lifetime.Deleted };
-            }
-        }
-    }
-
     /// <returns>The first wipes of the shards by their time, and the databases that count. A flush of another application's database is not the accident.</returns>
     private (List<(Wipe Wipe, Writes Before)> Parts, HashSet<int> Used) FirstWipesIn(IReadOnlySet<int> databases)
     {
-        var parts = _shards.SelectMany(static shard => shard.FirstWipes.Values).OrderBy(static part => part.Wipe.WallMs).ToList();
+        var parts = _shards.Values.SelectMany(static shard => shard.FirstWipes.Values).OrderBy(static part => part.Wipe.WallMs).ToList();
         HashSet<int> used = [Wipe.AllDatabases, .. databases, .. parts.Where(static part => part.Before.Count > 0).Select(static part => part.Wipe.Database)];
         return (parts.FindAll(part => used.Contains(part.Wipe.Database)), used);
     }
@@ -184,7 +168,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
 
     private bool IsOfChosenKeys(Wipe wipe) => _recent.IsAbout(wipe) && !Array.Exists(_excepted, prefix => wipe.Prefix.AsSpan().StartsWith(prefix));
 
-    private void Take(ShardLog shard, int database, CommandSpec row, CommandArgs args, long wallMs, long revision)
+    private void Take(ShardLog shard, int database, CommandSpec row, CommandArgs args, long wallMs, WriteEffect effect)
     {
         if (WipeOf(database, row, args, wallMs) is { } wipe)
         {
@@ -192,7 +176,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
             return;
         }
 
-        if (!LoggedCommands.IsClientWrite(row))
+        if (row.IsOfNodes)
         {
             return;
         }
@@ -201,27 +185,23 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         var hasChosenKey = false;
         foreach (var at in new KeyPositions(row, args))
         {
-            if (isChosen(args[at]))
+            if (!isChosen(args[at]))
             {
-                hasChosenKey = true;
-                var isWiped = shard.Wiped.Deletes(database, args[at]) || _sentWipes.Deletes(database, args[at], wallMs - Limits.WipeSpanMilliseconds);
-                if ((isAfterWipe || isWiped) && _changedBytes <= Limits.LaterKeysBytesMax)
-                {
-                    ref var later = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, (database, Encoding.Latin1.GetString(args[at])), out var isKnown);
-                    var returns = later.Returns;
-                    later = isWiped ? LostKeyWrites.Follow(later, row, args, at, wallMs, revision) : later with { HasOtherWrite = true };
-                    if (later.Returns > returns)
-                    {
-                        var isRevived = later.Lifetime?.HasEndedBy(wallMs) == true || _keptWipes.Deletes(database, args[at], wallMs);
-                        later = later with { RevivedRevision = isRevived ? revision : 0 };
-                    }
+                continue;
+            }
 
-                    _changedBytes += isKnown ? 0 : KeyOverheadBytes + (sizeof(char) * args[at].Length);
+            hasChosenKey = true;
+            if (mayBeLost(database, args[at]))
+            {
+                var isWiped = shard.Wiped.Deletes(database, args[at]) || _sentWipes.Deletes(database, args[at], wallMs - Limits.WipeSpanMilliseconds);
+                if (isWiped || (isAfterWipe && row is WriteCommand))
+                {
+                    _keys.Add(database, row, args, at, wallMs, effect.RevisionOf(at), isWiped);
                 }
             }
         }
 
-        if (hasChosenKey)
+        if (hasChosenKey && LoggedCommands.IsClientWrite(row))
         {
             shard.Count(database, new Writes(1, wallMs));
         }
@@ -237,7 +217,7 @@ internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, b
         // A deletion of a part of the lost keys is a newer write. One of all chosen keys repeats the accident, or clears the way for the restore.
         if (!_recent.IsOfAll(wipe) && (shard.Wiped.Exceeds(wipe) || _sentWipes.Exceeds(wipe, wipe.WallMs - Limits.WipeSpanMilliseconds)))
         {
-            _keptWipes.Add(wipe);
+            _keys.KeptWipes.Add(wipe);
             return;
         }
 

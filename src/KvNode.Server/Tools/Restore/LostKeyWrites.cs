@@ -12,6 +12,7 @@ internal static class LostKeyWrites
 {
     /// <param name="known">The effect of the key's earlier writes.</param>
     /// <param name="keyAt">The key's position in the command.</param>
+    /// <param name="revision">See <see cref="WriteEffect.RevisionOf"/>.</param>
     public static LaterKey Follow(LaterKey known, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision)
     {
         if ((row.Name, args.Count) is ("GETEX", 2))
@@ -22,22 +23,61 @@ internal static class LostKeyWrites
         if (EndOf(row, args, keyAt, wallMs) is { } end)
         {
             var endMs = double.IsPositiveInfinity(end) ? Lifetime.Never : Math.Min(long.CreateSaturating(end), Lifetime.Last);
-            var lifetime = known.Lifetime ?? Lifetime.Unchanged;
-
-            // A request with the old cookie renews a revived session, and must not save it.
-            var revivedRevision = known is { RevivedRevision: not 0, IsUsedAgain: false } ? Math.Max(known.RevivedRevision, revision) : known.RevivedRevision;
-            return known with
-            {
-                Lifetime = wallMs >= known.TimedAtMs ? Then(lifetime, row, args, wallMs, endMs) : lifetime.After(wallMs, endMs),
-                TimedAtMs = Math.Max(known.TimedAtMs, wallMs),
-                RevivedRevision = endMs <= wallMs ? 0 : revivedRevision,
-            };
+            return FollowEnd(known, row, args, wallMs, endMs, revision);
         }
 
-        // The tool puts keys back with these commands.
-        return (row.Name, keyAt) is ("RESTORE", _) or ("RENAME" or "RENAMENX", 2)
-            ? known with { HasOtherWrite = true, Returns = known.Returns + 1, ReturnedAtMs = wallMs, IsUsedAgain = false }
-            : known with { HasOtherWrite = true, IsUsedAgain = known.Returns > 0 };
+        if (revision == 0)
+        {
+            return known;
+        }
+
+        if ((row.Name, keyAt) is not (("RESTORE", _) or ("RENAME" or "RENAMENX", 2)) || wallMs < known.ReturnedAtMs)
+        {
+            return FollowOther(known, wallMs);
+        }
+
+        // The logs of shards are read one by one, so a later write is known already if the key's slot has moved.
+        var isWrittenSince = known.WrittenAtMs > wallMs;
+        var isOfTool = ReturnMark.IsIn(args);
+        return known with
+        {
+            Lost = isOfTool ? known.Lost : LostWrite.Command,
+            ReturnedAtMs = wallMs,
+            OwnRevision = isOfTool && !isWrittenSince ? revision : 0,
+            HasNewTtl = false,
+            IsUsedAgain = isWrittenSince,
+        };
+    }
+
+    /// <summary>Adds a write whose effect on the old value is not known.</summary>
+    public static LaterKey FollowOther(LaterKey known, long wallMs)
+    {
+        known = known with { WrittenAtMs = Math.Max(known.WrittenAtMs, wallMs) };
+        return known.ReturnedAtMs > 0 && wallMs >= known.ReturnedAtMs ? known with { IsUsedAgain = true } : known with { Lost = LostWrite.Command };
+    }
+
+    /// <summary>Adds a write that deletes or replaces the value, or sets its TTL.</summary>
+    private static LaterKey FollowEnd(LaterKey known, CommandSpec row, CommandArgs args, long wallMs, long endMs, long revision)
+    {
+        var lifetime = known.Lifetime ?? Lifetime.Unchanged;
+        known = known with
+        {
+            Lifetime = wallMs >= known.TimedAtMs ? Then(lifetime, row, args, wallMs, endMs) : lifetime.After(wallMs, endMs),
+            TimedAtMs = Math.Max(known.TimedAtMs, wallMs),
+        };
+        if (endMs <= wallMs)
+        {
+            return known with { WrittenAtMs = Math.Max(known.WrittenAtMs, wallMs), OwnRevision = wallMs < known.ReturnedAtMs ? known.OwnRevision : 0 };
+        }
+
+        if (known.OwnRevision == 0 || wallMs < known.ReturnedAtMs)
+        {
+            return known;
+        }
+
+        // The value is still the tool's. A request with the old cookie renews a revived session, and must not save it.
+        var hasCondition = IsExpire(row) && args.Count > 3;
+        return known with { OwnRevision = Math.Max(known.OwnRevision, revision), HasNewTtl = known.HasNewTtl || !hasCondition };
     }
 
     /// <returns>The time at which the command ends any value that the key has. Null: it sets no such time.</returns>

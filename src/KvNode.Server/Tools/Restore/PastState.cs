@@ -22,7 +22,8 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     private readonly List<LaterLog> _logs = [];
     private ScratchDirectory? _scratch;
     private IObjectStore? _archive;
-    private bool _hasReadAll;
+    private LaterWrites? _followed;
+    private int _copies;
 
     public void Build(Action interrupted)
     {
@@ -49,11 +50,17 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         }
     }
 
-    public LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, IReadOnlySet<int> databases, long startMs)
+    public LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, Func<int, ReadOnlySpan<byte>, bool> mayBeLost, IReadOnlySet<int> databases, long startMs)
     {
-        var later = new LaterWrites(order, isChosen, startMs, output);
-        later.Read([.. _logs, .. LogsOfAddedShards()]);
-        _hasReadAll = later.HasReadAll;
+        var later = new LaterWrites(order, isChosen, mayBeLost, output);
+        Read(later, startMs);
+        if (later.CanReadOn)
+        {
+            // The replay may have taken minutes. Each deletion that the tool knows before it writes is a key that never shows up again.
+            Read(later, startMs);
+        }
+
+        _followed = later.CanReadOn ? later : null;
         if (DescribeLastWipe(later.FindAccident(databases)) is { } last)
         {
             output.WriteLine($"WARNING: {last}");
@@ -62,18 +69,16 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         return later.Report(databases);
     }
 
-    public Dictionary<(int Database, string Key), LaterKey> FindRevived(Func<ReadOnlySpan<byte>, bool> isChosen, long untilMs)
+    public List<ReturnedKey> ReadOn(long untilMs)
     {
-        // Otherwise the tool has already said where its knowledge ends.
-        if (!_hasReadAll)
+        // The tool has already said where its knowledge ends.
+        if (_followed is null)
         {
             return [];
         }
 
-        output.WriteLine("the keys are back; looking for those that clients have deleted meanwhile");
-        var later = new LaterWrites(order, isChosen, untilMs, output);
-        later.Read([.. _logs, .. LogsOfAddedShards()]);
-        return later.FindRevived();
+        Read(_followed, untilMs);
+        return _followed.ListReturned();
     }
 
     public void Visit(Action<Store, SlotSet> read)
@@ -93,6 +98,12 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         _scratch?.Dispose();
     }
 
+    private void Read(LaterWrites later, long untilMs)
+    {
+        _logs.AddRange(LogsOfAddedShards());
+        later.Read(_logs, untilMs);
+    }
+
     private string? DescribeLastWipe(Wipe? accident) => RecentWipes.DescribeLast(_parts.ConvertAll(static part => part.Wipes), accident);
 
     private void RequireRoom(List<RestorePlan> plans) => _scratch!.RequireRoom(plans.Sum(static plan =>
@@ -102,9 +113,9 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     private void AddLog(History history, ulong restoredIndex, string directory)
     {
         _archive = history.Store;
-        _logs.Add(new LaterLog(history, restoredIndex, OpenCopy, output));
+        _logs.Add(new LaterLog(history, restoredIndex, MakeCopy, output));
 
-        RestoredState OpenCopy()
+        RestoredState MakeCopy()
         {
             var files = new DirectoryInfo(Store.FolderIn(directory)).GetFiles();
             var copy = PrepareCopy(files.Sum(static file => file.Length));
@@ -137,10 +148,10 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         }
     }
 
-    /// <summary>An empty directory for the state on which one later log runs again. The next log takes its place.</summary>
+    /// <summary>An empty directory for the state on which one later log runs again.</summary>
     private RestoreTarget PrepareCopy(long bytes)
     {
-        var directory = Path.Combine(_scratch!.Location, "later");
+        var directory = Path.Combine(_scratch!.Location, $"later-{_copies++}");
         var copy = new RestoreTarget(directory, directory);
         _owned.Add(copy);
         copy.Begin();
@@ -236,7 +247,7 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
                 throw new MomentNotFoundException($"'{source.From}' has slots of another file in its directory, so these files are not of one backup");
             }
 
-            _parts.Add(new Part(() => new RestoredState(source, target, backup: null, output), state.Slots, SpreadRule.Of(state.Store), state.Wipes));
+            _parts.Add(new Part(state.Opener, state.Slots, SpreadRule.Of(state.Store), state.Wipes));
             if (plan.History is { } history)
             {
                 AddLog(history, plan.LastIndex, directory);

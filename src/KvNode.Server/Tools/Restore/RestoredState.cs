@@ -66,6 +66,17 @@ internal sealed class RestoredState : IDisposable
     /// <summary>The last PDELs and flushes of the replay that concern the keys of <c>--only</c>.</summary>
     public RecentWipes Wipes { get; }
 
+    /// <summary>Opens this state again, after <see cref="Checkpoint"/> and <see cref="Dispose"/>.</summary>
+    public Func<RestoredState> Opener
+    {
+        get
+        {
+            // The function must not keep this state's memory alive.
+            var (options, target, output) = (_options, _target, _output);
+            return () => new RestoredState(options, target, backup: null, output);
+        }
+    }
+
     private IRestoredShard? ShardFeature => _executor.State.Features.OfType<IRestoredShard>().SingleOrDefault();
 
     /// <param name="applied">Hears of each entry.</param>

@@ -1,0 +1,103 @@
+using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Tools;
+
+/// <summary>The writes to each lost key after a wipe, in a bounded amount of memory.</summary>
+internal sealed class LaterKeys(long bytesMax)
+{
+    // The memory that a key takes in the table, beside its name.
+    private const int KeyOverheadBytes = 168;
+
+    private readonly Dictionary<(int Database, string Key), LaterKey> _keys = [];
+    private long _bytes;
+
+    /// <summary>A name has one character for each byte.</summary>
+    public IReadOnlyDictionary<(int Database, string Key), LaterKey> All => _keys;
+
+    /// <summary>The later wipes of a part of the keys, which the restore does not undo.</summary>
+    public WipeSet KeptWipes { get; } = new();
+
+    /// <summary>The writes to some keys are missing.</summary>
+    public bool HasOverflowed { get; private set; }
+
+    /// <summary>Adds a write, or a read of a script that can delete.</summary>
+    /// <param name="isWiped">A wipe has certainly deleted the key before this command.</param>
+    public void Add(int database, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision, bool isWiped)
+    {
+        var name = (database, Encoding.Latin1.GetString(args[keyAt]));
+        if (!_keys.TryGetValue(name, out var known))
+        {
+            // The tool may put back any number of keys. Its own writes must leave room for those of clients.
+            if (_bytes > bytesMax / 2 && ReturnMark.IsIn(args) && !KeptWipes.Deletes(database, args[keyAt]))
+            {
+                return;
+            }
+
+            if (_bytes > bytesMax)
+            {
+                HasOverflowed = true;
+                return;
+            }
+
+            _bytes += KeyOverheadBytes + (sizeof(char) * args[keyAt].Length);
+        }
+
+        if (row is WriteCommand)
+        {
+            _keys[name] = isWiped ? LostKeyWrites.Follow(known, row, args, keyAt, wallMs, revision) : LostKeyWrites.FollowOther(known, wallMs);
+        }
+        else if (known is { Lost: LostWrite.None, ReturnedAtMs: 0 })
+        {
+            _keys[name] = known with { Lost = LostWrite.SkippedByScript };
+        }
+    }
+
+    /// <summary>A key that has come back, and that clients have then emptied, must not come back again. A queue would deliver its jobs twice.</summary>
+    /// <param name="wipes">The wipes that the restore undoes, of each shard.</param>
+    public void MarkUsedUp(List<WipeSet> wipes)
+    {
+        foreach (var (name, later) in _keys.Where(static pair => pair.Value.IsUsedAgain))
+        {
+            var key = Encoding.Latin1.GetBytes(name.Key);
+            _keys[name] = later with { IsUsedUp = !wipes.Exists(ofShard => ofShard.DeletesSince(name.Database, key, later.ReturnedAtMs)) };
+        }
+    }
+
+    /// <summary>Lists the keys that still have the tool's value, and that a client has written while they were lost.</summary>
+    /// <param name="shards">Each opens the state of one shard at the end of its log.</param>
+    public List<ReturnedKey> ListReturned(IEnumerable<Func<RestoredState>> shards)
+    {
+        var doubtful = _keys.Where(static pair => pair.Value.OwnRevision != 0)
+            .Select(static pair => (pair.Key.Database, Key: Encoding.Latin1.GetBytes(pair.Key.Key), Later: pair.Value))
+            .Where(key => key.Later.Lost != LostWrite.None || key.Later is { Lifetime: not null, HasNewTtl: false } || IsRevived(key.Database, key.Key, key.Later))
+            .ToList();
+        var found = new ReturnedKey?[doubtful.Count];
+        foreach (var open in doubtful.Count == 0 ? [] : shards)
+        {
+            using var state = open();
+            using var view = state.Store.OpenView();
+            foreach (var (at, (database, key, later)) in doubtful.Index())
+            {
+                // During a move two shards store the keys of a slot.
+                view.Database = database;
+                if (view.TryGetInfo(key, out var info) && info.Revision > (found[at]?.Revision ?? 0))
+                {
+                    found[at] = new ReturnedKey(database, key, later.Lifetime ?? Lifetime.Unchanged, info.Revision, Lifetime.EndIn(view, info))
+                    {
+                        Lost = later.Lost,
+                        IsRevived = IsRevived(database, key, later),
+                        IsChanged = later.IsUsedAgain || info.Revision != later.OwnRevision,
+                    };
+                }
+            }
+        }
+
+        return [.. found.OfType<ReturnedKey>()];
+    }
+
+    private bool IsRevived(int database, byte[] key, LaterKey later) =>
+        later.Lifetime?.HasEndedBy(later.ReturnedAtMs) == true || KeptWipes.Deletes(database, key, later.ReturnedAtMs);
+}

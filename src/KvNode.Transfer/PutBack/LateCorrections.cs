@@ -1,0 +1,166 @@
+using System.Security.Cryptography;
+using System.Text;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.PutBack;
+
+/// <summary>Applies the deletions and TTLs that clients have sent after the tool had read the log, but before it wrote the keys. A logout must not be undone.</summary>
+/// <remarks>The archive lags by some seconds, and a client may write the key in that time. So each correction has a condition, and one that fails is
+/// planned again from the next piece of the log. A deletion asks for the revision that the log shows. A key whose TTL is renewed every second never
+/// has that revision, so a later attempt asks for the old content instead. A new TTL asks for the old content and the old TTL.</remarks>
+/// <param name="before">The log's content before this run wrote anything.</param>
+internal sealed class LateCorrections(IPastState past, LaterChanges before, PutBackTarget target, PutBackTally tally)
+{
+    // The arguments are the key's present expiry time, the SHA-1 of its payload, and its new expiry time. An empty condition always holds.
+    private const string Script = """
+        local key = KEYS[1]
+        if ARGV[1] ~= '' and redis.call('PEXPIRETIME', key) ~= tonumber(ARGV[1]) then return 0 end
+        if ARGV[2] ~= '' and redis.sha1hex(redis.call('DUMP', key) or '') ~= ARGV[2] then return 0 end
+        if ARGV[3] == '-1' then return redis.call('PERSIST', key) end
+        return redis.call('PEXPIREAT', key, ARGV[3])
+        """;
+
+    // The keys that the last check has left as they are, each with the reason.
+    private readonly List<(ReturnedKey Key, string Cause)> _open = [];
+
+    // The keys that a client has written while the tool tried to delete them.
+    private readonly HashSet<(int Database, string Key)> _contested = [];
+
+    /// <param name="writtenMs">The tool's writes were over at this time.</param>
+    /// <returns>Null, or the sentence for people that says what is left to do.</returns>
+    public string? Run(long writtenMs)
+    {
+        try
+        {
+            var keys = past.ReadOn(writtenMs);
+            foreach (var key in keys.Where(key => !key.IsRevived && key.Lost > (before.Of(key.Database, key.Key)?.Lost ?? LostWrite.None)))
+            {
+                tally.AddLostWrite(key.Lost, key.Database, key.Key);
+            }
+
+            for (var check = 1; !TryCorrect(keys) && check < TransferLimits.PutBackChecksMax; check++)
+            {
+                keys = past.ReadOn(target.NowMs);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return $"a key that a client has deleted while the tool ran may be back too, because the tool's check has failed: {e.Message.TrimEnd('.')}. "
+                + "Remove the cause, and run the same command again";
+        }
+
+        _open.ForEach(open => tally.AddCorrection(Correction.Open, open.Key.Database, open.Key.Key, open.Cause));
+        return _open.Count == 0 ? null : $"you must check {PutBackTally.Keys(_open.Count)} yourself, as named above";
+    }
+
+    private static byte[] TimeOf(long endMs) => CommandNumbers.Text(endMs == Lifetime.Never ? -1 : endMs);
+
+    private static (int Database, string Key) NameOf(ReturnedKey key) => (key.Database, Encoding.Latin1.GetString(key.Key));
+
+    /// <returns>False: a client's write has come in between, so the next piece of the log must decide.</returns>
+    private bool TryCorrect(List<ReturnedKey> keys)
+    {
+        _open.Clear();
+        _open.AddRange(keys.Where(static key => key is { IsRevived: true, IsChanged: true }).Select(static key =>
+            (key, "one client had deleted it, and one has changed it after its return, so it has old and new content")));
+        var isDone = true;
+        foreach (var ofDatabase in Plan(keys.FindAll(static key => !key.IsChanged)).GroupBy(static step => step.Key.Database))
+        {
+            foreach (var batch in ofDatabase.Chunk(TransferLimits.PutBackBatchKeys))
+            {
+                target.Run(ofDatabase.Key, batch.Select(static step => step.Request));
+                foreach (var step in batch)
+                {
+                    isDone &= TryCount(step);
+                }
+            }
+        }
+
+        return isDone;
+    }
+
+    /// <returns>False: the step's condition has failed.</returns>
+    private bool TryCount(Step step)
+    {
+        var (key, correction, reply) = (step.Key, step.Correction, step.Request.Reply!);
+        if (reply.ToString() == "1")
+        {
+            tally.AddCorrection(correction, key.Database, key.Key);
+            return true;
+        }
+
+        var missed = correction == Correction.Deleted ? "a client had deleted it" : "a client had given it another TTL";
+        var obstacle = reply.IsError ? $"the cluster answers {PrintableText.Of(reply.ToString().TrimEnd('.'))}" : "clients keep writing it";
+        _open.Add((key, $"{missed}, but {obstacle}"));
+        if (correction == Correction.Deleted)
+        {
+            _ = _contested.Add(NameOf(key));
+        }
+
+        return reply.IsError;
+    }
+
+    /// <summary>The right expiry time can depend on the key's old one, so this looks each key up in the earlier state.</summary>
+    private List<Step> Plan(List<ReturnedKey> keys)
+    {
+        List<Step> steps = [];
+        if (keys.Count == 0)
+        {
+            return steps;
+        }
+
+        past.Visit((store, slots) =>
+        {
+            var rule = SpreadRule.Of(store);
+            using var view = store.OpenView();
+            foreach (var key in keys.Where(key => slots.ContainsKey(rule, key.Database, key.Key)))
+            {
+                view.Database = key.Database;
+                if (view.TryGetInfo(key.Key, out var info) && StepFor(key, view, info) is { } step)
+                {
+                    steps.Add(step);
+                }
+            }
+        });
+        return steps;
+    }
+
+    /// <returns>Null: the key is right as it is.</returns>
+    private Step? StepFor(ReturnedKey key, StoreReadView old, in KeyInfo info)
+    {
+        var endMs = key.Lifetime.EndOf(Lifetime.EndIn(old, info));
+        if (!key.IsRevived && (endMs == key.EndMs || key.Lifetime == Lifetime.Unchanged))
+        {
+            return null;
+        }
+
+        if (!key.IsRevived && endMs > target.NowMs)
+        {
+            return new Step(key, Correction.Retimed, Evaluate(key, TimeOf(key.EndMs), DigestOf(old, key.Key, info.Kind), endMs));
+        }
+
+        if (_contested.Contains(NameOf(key)) && DigestOf(old, key.Key, info.Kind) is [_, ..] digest)
+        {
+            return new Step(key, Correction.Deleted, Evaluate(key, presentEnd: [], digest, endMs: 1));
+        }
+
+        return new Step(key, Correction.Deleted, new Request(key.Key, CommandArgs.Encode([.. "DELEX"u8], key.Key, [.. "IFREV"u8], CommandNumbers.Text(key.Revision))));
+    }
+
+    private static Request Evaluate(ReturnedKey key, byte[] presentEnd, byte[] digest, long endMs) =>
+        new(key.Key, CommandArgs.Encode([.. "EVAL"u8], Encoding.ASCII.GetBytes(Script), [.. "1"u8], key.Key, presentEnd, digest, TimeOf(endMs)));
+
+    /// <returns>Empty: the value has no payload that a script could compare.</returns>
+    private byte[] DigestOf(KeyspaceView view, byte[] key, ValueKind kind)
+    {
+        using var payload = new RespWriter { BytesMax = target.PayloadBytesMax };
+#pragma warning disable CA5350 // Scripts have only SHA-1, and nothing here is kept secret by it.
+        return PutBackWriter.TryDump(payload, view, key, kind) ? Encoding.ASCII.GetBytes(Convert.ToHexStringLower(SHA1.HashData(payload.Written))) : [];
+#pragma warning restore CA5350
+    }
+
+    private sealed record Step(ReturnedKey Key, Correction Correction, Request Request);
+}

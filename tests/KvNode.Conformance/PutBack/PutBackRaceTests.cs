@@ -1,0 +1,184 @@
+using KvNode.Conformance.Front;
+using KvNode.Testing;
+
+namespace KvNode.Conformance.PutBack;
+
+/// <summary>Clients write the lost keys while <c>kvnode restore --into</c> runs. Relays hold the tool before and after the keys' return.</summary>
+public sealed class PutBackRaceTests : IDisposable
+{
+    private const long Later = 4_000_000_000_000;
+
+    private readonly PutBackRig _rig = new();
+    private readonly NodeProcess _source;
+    private readonly RespClient _client;
+    private readonly HoldingRelay _afterReturn;
+    private readonly HoldingRelay _beforeReturn;
+    private string _time = "";
+
+    public PutBackRaceTests()
+    {
+        _source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        _client = _source.Connect();
+
+        // A large value goes first, and the keys of database 1 go last.
+        _client.Expect("SETRANGE shop:long 700000 x; SELECT 1; SET shop:the-last 1; SELECT 0", ":700001 +OK +OK +OK");
+        _afterReturn = new HoldingRelay(_source.Port, "the-last");
+        _beforeReturn = new HoldingRelay(_afterReturn.Port, "kvnode-restore-");
+    }
+
+    public void Dispose()
+    {
+        _beforeReturn.Dispose();
+        _afterReturn.Dispose();
+        _client.Dispose();
+        _source.Dispose();
+        _rig.Dispose();
+    }
+
+    [Fact]
+    public void ADeletedKeyStaysDeletedAndOneThatIsWrittenAgainIsAnError()
+    {
+        _client.Expect("MSET shop:del 1 shop:script 1 shop:ada:1 1 shop:renamed 1 shop:set 1 shop:plain 1 shop:slid 1 shop:used 1 shop:soon 1", "+OK");
+        _client.Expect("HSET shop:hash a 1; HSET shop:field a 1; EXPIRE shop:soon 9000", ":1 :1 :1");
+        using var tool = DeleteAndStart(_beforeReturn.Port);
+        _beforeReturn.WhileHeld(() =>
+        {
+            _client.Expect("DEL shop:del shop:hash shop:long shop:renamed shop:set shop:slid shop:used; PDEL shop:ada:*; PEXPIREAT shop:soon -1 XX", ":0 :0 :0");
+            _client.Expect("EVAL return(redis.call('DEL',KEYS[1])) 1 shop:script; SET draft new; RENAME draft shop:renamed; HDEL shop:field a", ":0 +OK +OK :0");
+        });
+        _afterReturn.WhileHeld(() =>
+        {
+            _client.Expect("SET shop:set new; EXPIRE shop:slid 9000; EXPIRE shop:slid 1 GT; INCR shop:used; EXPIRE shop:used 9000", "+OK :1 :0 :2 :1");
+            _client.Expect("SETNX shop:del 2; HDEL shop:hash none; GETEX shop:script PERSIST", ":0 :0 '1'");
+        });
+        var output = End(tool, ExitCodes.Stale);
+        _client.Expect("KEYS shop:*; MGET shop:renamed shop:set shop:used", "['shop:field', 'shop:plain', 'shop:renamed', 'shop:set', 'shop:used'] ['new', 'new', '2']");
+        Assert.Matches("WARNING: 1 key put back, although written .*: 'shop:field'\nCHECK these keys[^']*: 'shop:used' [^']*\n", output);
+        Assert.Contains("12 keys were put back, 1 exists and stays, 0 have expired. Then 7 keys were removed again.", output, StringComparison.Ordinal);
+
+        // The remedy ends the error.
+        _client.Expect("DEL shop:used", ":1");
+        Assert.Contains("0 keys were put back, 5 exist and stay", RunAgain(), StringComparison.Ordinal);
+    }
+
+    /// <summary>Each lost key has a twin that gets the same commands, so the server itself tells the right expiry time.</summary>
+    [Fact]
+    public void AKeyGetsTheTtlThatItWouldHaveWithoutTheAccident()
+    {
+        var (random, keys) = (new Random(2), Enumerable.Range(0, 300).ToList());
+        string[] conditions = ["", "NX", "XX", "GT", "GT", "LT", "XX GT", "XX LT"];
+        keys.ForEach(key => SendToBoth(key, key % 2 == 0 ? "SET @ 1" : "HSET @ a 1 b 2"));
+        keys.ForEach(key => SendToBoth(key, key % 5 == 0 ? "PERSIST @" : $"PEXPIREAT @ {Later + random.Next(6)}"));
+        using var tool = DeleteAndStart(_beforeReturn.Port, "PDEL shop:*", afterAccident: SendSome);
+        _beforeReturn.WhileHeld(() =>
+        {
+            SendSome();
+            _client.Expect($"PEXPIREAT shop:long {Later}", ":0");
+        });
+        _afterReturn.WhileHeld(SendSome);
+        Assert.Contains("given the TTL", End(tool, 0), StringComparison.Ordinal);
+        Assert.Equal(keys.Select(key => _client.Text("PEXPIRETIME", $"twin:{key}")), keys.Select(key => _client.Text("PEXPIRETIME", $"shop:{key}")));
+        _client.Expect("PEXPIRETIME shop:long", $":{Later}");
+
+        void SendSome()
+        {
+            foreach (var key in keys.SelectMany(key => Enumerable.Repeat(key, random.Next(3))))
+            {
+                SendToBoth(key, random.Next(12) == 0 ? "PERSIST @" : $"PEXPIREAT @ {Later + random.Next(6)} {conditions[random.Next(conditions.Length)]}".TrimEnd());
+            }
+        }
+
+        void SendToBoth(int key, string command) =>
+            _client.ExpectMatch($"{command.Replace("@", $"shop:{key}", StringComparison.Ordinal)}; {command.Replace("@", $"twin:{key}", StringComparison.Ordinal)}", "^[+:]");
+    }
+
+    /// <summary>The writes of the last two relays come after the tool has read the log, so only the conditions of its corrections see them.</summary>
+    [Fact]
+    public void AWriteJustBeforeACorrectionKeepsItsValueButARenewalSavesNoDeletedKey()
+    {
+        _client.Expect("MSET shop:hot 1 shop:login 1 shop:ttl-new 1 shop:ttl-renewed 1 shop:then-new 1; HSET shop:hot-hash b 1 a 2", "+OK :2");
+        using var atSecondAttempt = new HoldingRelay(_beforeReturn.Port, "shop:then-new\r\n$0");
+        using var atFirstAttempt = new HoldingRelay(atSecondAttempt.Port, "DELEX");
+        using var tool = DeleteAndStart(atFirstAttempt.Port);
+        _beforeReturn.WhileHeld(() =>
+            _client.Expect("DEL shop:hot shop:hot-hash shop:login shop:then-new; EXPIRE shop:ttl-new 9000; EXPIRE shop:ttl-renewed 9000", ":0 :0 :0"));
+        _afterReturn.WhileHeld(static () => { });
+        atFirstAttempt.WhileHeld(() =>
+        {
+            Renew();
+            _client.Expect($"SET shop:login 1; EXPIRE shop:then-new 9000; SET shop:ttl-new new; PEXPIREAT shop:ttl-renewed {Later}", "+OK :1 +OK :1");
+        });
+        atSecondAttempt.WhileHeld(() =>
+        {
+            Renew();
+            _client.Expect("SET shop:then-new new", "+OK");
+        });
+        Assert.Contains("Then 2 keys were removed again.", End(tool, 0), StringComparison.Ordinal);
+        _client.Expect("EXISTS shop:hot shop:hot-hash; MGET shop:login shop:then-new shop:ttl-new", ":0 ['1', 'new', 'new']");
+        _client.Expect("PEXPIRETIME shop:ttl-new; PEXPIRETIME shop:ttl-renewed", $":-1 :{Later}");
+
+        void Renew() => _client.Expect("EXPIRE shop:hot 9000; EXPIRE shop:hot-hash 9000", ":1 :1");
+    }
+
+    [Fact]
+    public void ASecondRunRemovesWhatAKilledOneHasRevivedButNotAClientsOwnRestore()
+    {
+        _client.Expect("MSET shop:del 1 shop:own 1", "+OK");
+        var payload = _client.Call("DUMP", "shop:own").Bytes;
+        using var tool = DeleteAndStart(_beforeReturn.Port);
+        _beforeReturn.WhileHeld(() =>
+        {
+            _client.Expect("DEL shop:del shop:long shop:own", ":0");
+            Assert.Equal("+OK", _client.Text("RESTORE", "shop:own", 0, payload, "ABSTTL"));
+        });
+        _afterReturn.WhileHeld(() =>
+        {
+            tool.Signal(9);
+            Assert.NotEqual(0, tool.WaitForExit(RedisServers.Patience));
+        });
+        _client.Expect("KEYS shop:*", "['shop:del', 'shop:long', 'shop:own']");
+        Assert.Contains("Then 2 keys were removed again.", RunAgain(), StringComparison.Ordinal);
+        _client.Expect("KEYS shop:*", "['shop:own']");
+    }
+
+    [Fact]
+    public void ACorrectionThatIsForbiddenOrACheckWithoutTheArchiveIsNoSuccess()
+    {
+        _client.Expect("SET shop:del 1; ACL SETUSER default -delex", "+OK +OK");
+        using (var tool = DeleteAndStart(_beforeReturn.Port))
+        {
+            _beforeReturn.WhileHeld(() => _client.Expect("DEL shop:del", ":0"));
+            _afterReturn.WhileHeld(static () => { });
+            Assert.Matches("CHECK .*'shop:del' .*NOPERM", End(tool, ExitCodes.Stale));
+        }
+
+        _client.Expect("ACL SETUSER default +delex; SELECT 1; PDEL shop:*; SELECT 0", "+OK +OK :1 +OK");
+        var copy = _rig.Folder.Sub("copy");
+        PutBackRig.AwaitArchive(_client);
+        _ = Directory.CreateSymbolicLink(copy, _rig.Archive);
+        using var relay = new HoldingRelay(_source.Port, "the-last");
+        using var second = _rig.Start(copy, relay.Port, "--only", "shop:", "--to-time", _time);
+        relay.WhileHeld(() => File.Delete(copy));
+        Assert.Contains("the tool's check has failed", End(second, ExitCodes.Stale), StringComparison.Ordinal);
+        Assert.Contains("Then 1 key was removed again.", RunAgain(), StringComparison.Ordinal);
+    }
+
+    private static string End(ChildProcess tool, int exitCode)
+    {
+        Assert.True(tool.WaitForExit(RedisServers.Patience) == exitCode, tool.OutputText + tool.ErrorText);
+        return tool.OutputText + tool.ErrorText;
+    }
+
+    /// <param name="deletion">It runs in both databases.</param>
+    private ChildProcess DeleteAndStart(int port, string deletion = "FLUSHDB", Action? afterAccident = null)
+    {
+        PutBackRig.AwaitArchive(_client);
+        _time = PutBackRig.Now(_client);
+        _client.ExpectMatch($"{deletion}; SELECT 1; {deletion}; SELECT 0", @"\+OK$");
+        afterAccident?.Invoke();
+        PutBackRig.AwaitArchive(_client);
+        return _rig.Start(_rig.Archive, port, "--only", "shop:", "--to-time", _time);
+    }
+
+    private string RunAgain() => _rig.Run(0, _rig.Archive, _source.Port, "--only", "shop:", "--to-time", _time);
+}
