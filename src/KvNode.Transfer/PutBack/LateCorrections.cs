@@ -48,8 +48,8 @@ internal sealed class LateCorrections(IPastState past, LaterChanges before, PutB
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return $"a key that a client has deleted while the tool ran may be back too, because the tool's check has failed: {e.Message.TrimEnd('.')}. "
-                + "Remove the cause, and run the same command again";
+            return $"the tool cannot check whether clients have deleted some of them: {e.Message.TrimEnd('.')}. "
+                + "If the cluster still writes this archive, remove the cause, and run the same command again";
         }
 
         _open.ForEach(open => tally.AddCorrection(Correction.Open, open.Key.Database, open.Key.Key, open.Cause));

@@ -159,7 +159,7 @@ public sealed class PutBackRaceTests : IDisposable
         using var relay = new HoldingRelay(_source.Port, "the-last");
         using var second = _rig.Start(copy, relay.Port, "--only", "shop:", "--to-time", _time);
         relay.WhileHeld(() => File.Delete(copy));
-        Assert.Contains("the tool's check has failed", End(second, ExitCodes.Stale), StringComparison.Ordinal);
+        Assert.Contains("the tool cannot check whether", End(second, ExitCodes.Stale), StringComparison.Ordinal);
         Assert.Contains("Then 1 key was removed again.", RunAgain(), StringComparison.Ordinal);
     }
 

@@ -378,7 +378,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
     }
 
     [Fact]
-    public void AnArchiveThatNobodyWritesIsUsedUpToItsEnd()
+    public void AnArchiveThatNobodyWritesIsUsedUpToItsEndButIsNoFullSuccess()
     {
         using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
         using var client = source.Connect();
@@ -388,7 +388,8 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         client.Expect("PDEL shop:*; DEL shop:a", ":2 :0");
         PutBackRig.AwaitArchive(client);
         source.Kill9();
-        Assert.Matches("WARNING: .* may lack writes after .* knows no deletion", _rig.Run(0, _rig.Archive, Port, "--only", "shop:", "--to-time", time));
+        var output = _rig.Run(ExitCodes.Stale, _rig.Archive, Port, "--only", "shop:", "--to-time", time);
+        Assert.Matches("(?s)WARNING: .* may lack writes after .* knows no deletion.*the keys are back, but", output);
         _client.Expect("KEYS shop:*", "['shop:b']");
     }
 
@@ -516,7 +517,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
             Assert.Contains("add +restore", _rig.Run(ExitCodes.NoPermission, file, address, "--only", "shop:", "--dry-run"), StringComparison.Ordinal);
             _client.Expect("ACL SETUSER ops -@all +ping +restore +@write +exists", "+OK");
             Assert.Contains("needs transactions", _rig.Run(ExitCodes.NoPermission, file, address, "--only", "shop:"), StringComparison.Ordinal);
-            _client.Expect("ACL SETUSER ops -@all +@write +@transaction +exists +select +ping", "+OK");
+            _client.Expect("ACL SETUSER ops -@all +@read +@write +@transaction +eval +select +ping", "+OK");
             Assert.Matches("(?s)NOT COMPLETE.*NOPERM", _rig.Run(ExitCodes.NoPermission, file, address, "--only", "shop:", "--rename", "shop:=x:"));
             _client.Expect("DBSIZE", ":0");
             string[] line = ["restore", file, "--only", "shop:", "--into", $"127.0.0.1:{Port}"];

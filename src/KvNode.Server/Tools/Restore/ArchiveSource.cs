@@ -107,6 +107,11 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
         }
         catch (InvalidDataException e)
         {
+            if (options.ToTimeMs - history.ActiveUntilMs is > 0 and var aheadMs && aheadMs <= ArchiveLimits.LateAfter.TotalMilliseconds && CleanStop.TimeOf(history) is null)
+            {
+                throw new MomentNotFoundException($"{e.Message}. A write takes up to 10 seconds to reach the archive, so try again if that time has only just passed");
+            }
+
             var isEndLost = options is { ToTimeMs: null, BeforeEntry: null } && history.Ranges.Count > 0;
             throw new MomentNotFoundException(e.Message + (isEndLost ? $". --before-entry {history.Ranges[^1].Last + 1} restores the newest state that is left" : ""));
         }

@@ -22,7 +22,7 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     private readonly List<LaterLog> _logs = [];
     private ScratchDirectory? _scratch;
     private IObjectStore? _archive;
-    private LaterWrites? _followed;
+    private LaterWrites? _later;
     private int _copies;
 
     public void Build(Action interrupted)
@@ -52,33 +52,30 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
 
     public LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, Func<int, ReadOnlySpan<byte>, bool> mayBeLost, IReadOnlySet<int> databases, long startMs)
     {
-        var later = new LaterWrites(order, isChosen, mayBeLost, output);
-        Read(later, startMs);
-        if (later.CanReadOn)
+        _later = new LaterWrites(order, isChosen, mayBeLost, output);
+        Read(startMs);
+        if (_later.CanReadOn)
         {
             // The replay may have taken minutes. Each deletion that the tool knows before it writes is a key that never shows up again.
-            Read(later, startMs);
+            Read(startMs);
         }
 
-        _followed = later.CanReadOn ? later : null;
-        if (DescribeLastWipe(later.FindAccident(databases)) is { } last)
+        if (DescribeLastWipe(_later.FindAccident(databases)) is { } last)
         {
             output.WriteLine($"WARNING: {last}");
         }
 
-        return later.Report(databases);
+        return _later.Report(databases);
     }
 
     public List<ReturnedKey> ReadOn(long untilMs)
     {
-        // The tool has already said where its knowledge ends.
-        if (_followed is null)
+        if (_later!.CanReadOn)
         {
-            return [];
+            Read(untilMs);
         }
 
-        Read(_followed, untilMs);
-        return _followed.ListReturned();
+        return _later.ListReturned();
     }
 
     public void Visit(Action<Store, SlotSet> read)
@@ -98,10 +95,10 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
         _scratch?.Dispose();
     }
 
-    private void Read(LaterWrites later, long untilMs)
+    private void Read(long untilMs)
     {
         _logs.AddRange(LogsOfAddedShards());
-        later.Read(_logs, untilMs);
+        _later!.Read(_logs, untilMs);
     }
 
     private string? DescribeLastWipe(Wipe? accident) => RecentWipes.DescribeLast(_parts.ConvertAll(static part => part.Wipes), accident);
