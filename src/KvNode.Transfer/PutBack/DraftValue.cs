@@ -22,21 +22,18 @@ namespace KvNode.Transfer.PutBack;
 /// the end:     MULTI | PERSIST or PEXPIREAT draft | RENAMENX or RENAME draft key | UNLINK draft | EXEC
 /// </code></remarks>
 /// <param name="name">The key's name at the target.</param>
-internal sealed class DraftValue(PutBackTarget target, int database, byte[] name) : IDisposable
+internal sealed class DraftValue(PutBackTarget target, int database, byte[] name, ReturnMark? mark) : IDisposable
 {
     /// <summary>A draft has the name of its key, this, and random digits. So it is in the key's prefix for rights, namespaces and <c>spread-keys</c>.</summary>
     private const string Mark = "~kvnode-restore-";
 
     private static readonly byte[] Lifetime = CommandNumbers.Text(TransferLimits.PutBackDraftMilliseconds);
 
-    private readonly byte[] _draft = NameFor(name);
+    private readonly byte[] _draft = NameFor(name, mark?.Digits ?? []);
     private readonly RespWriter _commands = new() { BytesMax = int.MaxValue };
     private ArgRange[] _ranges = new ArgRange[16];
     private int _count;
     private bool _hasBegun;
-
-    /// <summary>The rename has the <see cref="ReturnMark"/>.</summary>
-    public bool IsMarked { get; init; }
 
     public void Dispose() => _commands.Dispose();
 
@@ -73,14 +70,16 @@ internal sealed class DraftValue(PutBackTarget target, int database, byte[] name
     }
 
     /// <summary>A rename needs both names in one slot, so this tries numbers until one fits. With a hash tag the first one does.</summary>
-    private static byte[] NameFor(byte[] key)
+    /// <param name="start">The first digits.</param>
+    private static byte[] NameFor(byte[] key, byte[] start)
     {
-        const int Digits = 16;
+        const int Digits = ReturnMark.DraftDigits;
         byte[] draft = [.. key.AsSpan(0, Math.Min(key.Length, CommandLimits.KeyBytesMax - Mark.Length - Digits)), .. Encoding.ASCII.GetBytes(Mark), .. new byte[Digits]];
+        start.CopyTo(draft.AsSpan(^Digits));
         var slot = ClusterSlots.Of(key);
         do
         {
-            RandomNumberGenerator.GetItems("0123456789abcdef"u8, draft.AsSpan(^Digits));
+            RandomNumberGenerator.GetItems("0123456789abcdef"u8, draft.AsSpan(^(Digits - start.Length)));
         }
         while (ClusterSlots.Of(draft) != slot);
         return draft;
@@ -148,8 +147,7 @@ internal sealed class DraftValue(PutBackTarget target, int database, byte[] name
     private ServerReply Publish(long expireAtMs, bool replaces)
     {
         var expiry = expireAtMs == 0 ? CommandArgs.Encode([.. "PERSIST"u8], _draft) : CommandArgs.Encode([.. "PEXPIREAT"u8], _draft, CommandNumbers.Text(expireAtMs));
-        var unlessExists = IsMarked ? ReturnMark.Rename : "RENAMENX"u8;
-        var rename = CommandArgs.Encode(replaces ? [.. "RENAME"u8] : [.. unlessExists], _draft, name);
+        var rename = CommandArgs.Encode(replaces ? [.. "RENAME"u8] : [.. "RENAMENX"u8], _draft, name);
         var reply = Transact([.. expiry, .. rename, .. CommandArgs.Encode([.. "UNLINK"u8], _draft)], 3).Items[1];
         return reply.IsError && reply.ToString().StartsWith("ERR no such key", StringComparison.Ordinal) ? PutBackTarget.Unknown : reply;
     }

@@ -44,7 +44,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         var corrections = later is not null && order is { IsDryRun: false, Replaces: false } ? new LateCorrections(past, later, target, _tally) : null;
         try
         {
-            using var writer = new PutBackWriter(order, _rules, target, _tally) { MarksKeys = corrections is not null };
+            using var writer = new PutBackWriter(order, _rules, target, _tally) { Mark = corrections is null ? null : past.Mark };
             Walk(past, (store, view, key) =>
             {
                 if (_rules.Keys.Has(key))

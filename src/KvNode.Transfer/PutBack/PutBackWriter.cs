@@ -19,8 +19,8 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
     // At the target, of all keys of the batch.
     private int _database;
 
-    /// <summary>The keys that keep their names get the <see cref="ReturnMark"/>.</summary>
-    public bool MarksKeys { get; init; }
+    /// <summary>The keys that keep their names get this mark.</summary>
+    public ReturnMark? Mark { get; init; }
 
     /// <returns>False: the payload would be too long, would lack the rules of a time series, or could be misread by a Redis.</returns>
     public static bool TryDump(RespWriter payload, KeyspaceView view, byte[] key, ValueKind kind)
@@ -75,7 +75,12 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         else if (TryDump(_payload, view, key, info.Kind))
         {
             var time = CommandNumbers.Text(expiry);
-            byte[][] words = [[.. "RESTORE"u8], name, time, _payload.Written.ToArray(), [.. IsMarked(view, key, name) ? ReturnMark.AbsoluteTtl : "ABSTTL"u8]];
+            byte[][] words = [[.. "RESTORE"u8], name, time, _payload.Written.ToArray(), [.. "ABSTTL"u8]];
+            if (MarkOf(view, key, name) is { } mark)
+            {
+                words = [.. words, [.. "IDLETIME"u8], mark.Digits];
+            }
+
             Queue(new Request(name, CommandArgs.Encode(order.Replaces ? [.. words, [.. "REPLACE"u8]] : words)));
         }
         else
@@ -123,7 +128,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         var endMs => Math.Max(endMs, 1),
     };
 
-    private bool IsMarked(StoreReadView view, byte[] key, byte[] name) => MarksKeys && view.Database == _database && key.AsSpan().SequenceEqual(name);
+    private ReturnMark? MarkOf(StoreReadView view, byte[] key, byte[] name) => view.Database == _database && key.AsSpan().SequenceEqual(name) ? Mark : null;
 
     private void Queue(Request request)
     {
@@ -154,7 +159,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
                 throw new UnauthorizedAccessException($"the large value of {PutBackTally.Describe(_database, name)} needs transactions: {refusal}");
             }
 
-            using var draft = new DraftValue(target, _database, name) { IsMarked = IsMarked(view, key, name) };
+            using var draft = new DraftValue(target, _database, name, MarkOf(view, key, name));
             reply = draft.Write(view, key, info, ExpiryOf(view, info, name), rules.Keys, order.Replaces);
         }
 

@@ -142,6 +142,22 @@ public sealed class PutBackRaceTests : IDisposable
     }
 
     [Fact]
+    public void UndoingAnOlderAccidentKeepsTheKeysOfANewerOne()
+    {
+        _client.Expect("MSET shop:both old shop:first old", "+OK");
+        PutBackRig.AwaitArchive(_client);
+        var first = PutBackRig.Now(_client);
+        _client.Expect("PDEL shop:*; SET shop:both new; DEL shop:long; SETRANGE shop:long 800000 x", ":3 +OK :0 :800001");
+        _time = PutBackRig.Now(_client);
+        _client.Expect("PDEL shop:*", ":2");
+        PutBackRig.AwaitArchive(_client);
+        _ = RunAgain();
+        _time = first;
+        _ = RunAgain();
+        _client.Expect("MGET shop:both shop:first; STRLEN shop:long", "['new', 'old'] :800001");
+    }
+
+    [Fact]
     public void ACorrectionThatIsForbiddenOrACheckWithoutTheArchiveIsNoSuccess()
     {
         _client.Expect("SET shop:del 1; ACL SETUSER default -delex", "+OK +OK");

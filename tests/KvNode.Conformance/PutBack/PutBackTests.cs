@@ -228,7 +228,9 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         Assert.DoesNotContain("sought", output, StringComparison.Ordinal);
         client.Expect("KEYS shop:*", "['shop:plain', 'shop:read', 'shop:unmet']");
 
+        // The first command does not take back what the operator has put back on purpose.
         _ = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:ada:", "--to-time", time);
+        _ = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
         client.Expect("KEYS shop:ada:*", "['shop:ada:1', 'shop:ada:2']");
     }
 
@@ -372,6 +374,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         client.Expect($"PDEL shop:*; EVALSHA {sha} 1 shop:eval; FCALL logout 1 shop:function", ":5 :0 :0");
         client.Expect("EVAL return(redis.call('EXISTS',KEYS[1])==1)and(redis.call('EXPIRE',KEYS[1],9)) 1 shop:renewed", "nil");
         client.Expect("EVAL return(redis.call('EXISTS',KEYS[1])==1)and(redis.call('HDEL',KEYS[1],9)) 1 shop:hdel", "nil");
+        PutBackRig.AwaitArchive(client);
         var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list");
         Assert.Contains("sought\t0\t\"shop:eval\"\nsought\t0\t\"shop:function\"\nback\t0\t\"shop:hdel\"\n", output, StringComparison.Ordinal);
         Assert.Matches("WARNING: 2 keys put back, although sought after .* DEL.*: 'shop:eval', 'shop:function'\n5 keys were put back", output);

@@ -9,9 +9,10 @@ namespace KvNode.Server.Tests.Archive;
 
 public sealed class LaterKeysTests
 {
-    private static readonly string Return = $"0 payload {Encoding.ASCII.GetString(ReturnMark.AbsoluteTtl)}";
+    private static readonly ReturnMark Mark = new("a time");
+    private static readonly string Return = $"0 payload ABSTTL IDLETIME {Encoding.ASCII.GetString(Mark.Digits)}";
 
-    private readonly LaterKeys _keys = new(bytesMax: 10_000);
+    private readonly LaterKeys _keys = new(Mark, bytesMax: 10_000);
 
     [Fact]
     public void TheToolsOwnWritesLeaveRoomForThoseOfClients()

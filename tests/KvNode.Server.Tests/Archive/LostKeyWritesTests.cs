@@ -32,7 +32,7 @@ public sealed class LostKeyWritesTests
         {
             var args = CommandReader.Parse(CommandArgs.Encode([.. words[1..].Select(Encoding.ASCII.GetBytes)]));
             Assert.True(CommandTable.Default.TryFindRow(args, out var row));
-            known = LostKeyWrites.Follow(known, row, args, Array.IndexOf(words, "k") - 1, long.Parse(words[0], provider: null), revision: 1);
+            known = LostKeyWrites.Follow(known, row, args, Array.IndexOf(words, "k") - 1, long.Parse(words[0], provider: null), revision: 1, isOfTool: false);
         }
 
         var lifetime = known.Lifetime!.Value;

@@ -24,6 +24,8 @@ internal sealed record PutBackOrder(ServerAddress Target, SyncPair Rules)
 /// <summary>The earlier state from which a <see cref="PutBackOrder"/> takes its keys.</summary>
 internal interface IPastState
 {
+    ReturnMark Mark { get; }
+
     /// <summary>Restores the state, which can take long.</summary>
     /// <param name="interrupted">Another thread calls it if a signal ends the process before this state is disposed.</param>
     void Build(Action interrupted);

@@ -1,18 +1,34 @@
+using System.Globalization;
+using System.IO.Hashing;
+using System.Text;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table.Features;
 
 /// <summary>Marks the writes by which <c>kvnode restore --into</c> gives a lost key its old value under its own name.</summary>
-/// <remarks>The tool corrects such a key if the log shows that a client had deleted it just before. It must not do that to a client's own RESTORE,
-/// and a second run must finish the work of an interrupted one. So the mark has to be in the log. A server ignores the letter case of a word, and
-/// the log keeps it, so the mark is a spelling that no client library uses. PERSISTED.</remarks>
-internal static class ReturnMark
+/// <remarks>The tool corrects such a key if the log shows that a client had deleted it before. A second run must finish that work for a killed one, so the
+/// mark is in the log. But the tool must not touch a client's own RESTORE, or a key that the operator has put back from another time on purpose.
+/// So the mark is a hash of the chosen time and prefixes. RESTORE carries it as IDLETIME, which KvNode ignores, and a large value in its temporary name.</remarks>
+internal sealed class ReturnMark
 {
-    /// <summary>The option of RESTORE.</summary>
-    public static ReadOnlySpan<byte> AbsoluteTtl => "aBsTtL"u8;
+    /// <summary>A temporary name ends with so many digits, and they begin with <see cref="Digits"/>.</summary>
+    public const int DraftDigits = 16;
 
-    /// <summary>The command that publishes a large value.</summary>
-    public static ReadOnlySpan<byte> Rename => "rEnAmEnX"u8;
+    /// <param name="choice">Any text that is equal only for the runs of one command.</param>
+    public ReturnMark(string choice)
+    {
+        const uint Lowest = 10_000_000;
+        var number = Lowest + (XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(choice)) % (9 * Lowest));
+        Digits = Encoding.ASCII.GetBytes(number.ToString(CultureInfo.InvariantCulture));
+    }
 
-    public static bool IsIn(CommandArgs args) => args[0].SequenceEqual(Rename) || (args.Count == 5 && args[4].SequenceEqual(AbsoluteTtl));
+    /// <summary>Eight decimal digits.</summary>
+    public byte[] Digits { get; }
+
+    public bool IsIn(CommandSpec row, CommandArgs args) => row.Name switch
+    {
+        "RESTORE" => args.Count == 7 && args[6].SequenceEqual(Digits),
+        "RENAMENX" => args[1].Length > DraftDigits && args[1][^DraftDigits..].StartsWith(Digits),
+        _ => false,
+    };
 }

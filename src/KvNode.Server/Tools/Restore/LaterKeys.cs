@@ -6,7 +6,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Server.Tools;
 
 /// <summary>The writes to each lost key after a wipe, in a bounded amount of memory.</summary>
-internal sealed class LaterKeys(long bytesMax)
+internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
 {
     // The memory that a key takes in the table, beside its name.
     private const int KeyOverheadBytes = 168;
@@ -28,10 +28,11 @@ internal sealed class LaterKeys(long bytesMax)
     public void Add(int database, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision, bool isWiped)
     {
         var name = (database, Encoding.Latin1.GetString(args[keyAt]));
+        var isOfTool = mark.IsIn(row, args);
         if (!_keys.TryGetValue(name, out var known))
         {
             // The tool may put back any number of keys. Its own writes must leave room for those of clients.
-            if (_bytes > bytesMax / 2 && ReturnMark.IsIn(args) && !KeptWipes.Deletes(database, args[keyAt]))
+            if (_bytes > bytesMax / 2 && isOfTool && !KeptWipes.Deletes(database, args[keyAt]))
             {
                 return;
             }
@@ -47,7 +48,7 @@ internal sealed class LaterKeys(long bytesMax)
 
         if (row is WriteCommand)
         {
-            _keys[name] = isWiped ? LostKeyWrites.Follow(known, row, args, keyAt, wallMs, revision) : LostKeyWrites.FollowOther(known, wallMs);
+            _keys[name] = isWiped ? LostKeyWrites.Follow(known, row, args, keyAt, wallMs, revision, isOfTool) : LostKeyWrites.FollowOther(known, wallMs);
         }
         else if (known is { Lost: LostWrite.None, ReturnedAtMs: 0 })
         {

@@ -13,14 +13,15 @@ namespace KvNode.Server.Tools;
 /// <remarks>The first PDEL or flush of these keys is probably the one that the operator wants to undo. Writes before it are lost if the chosen time is too early.
 /// A write after it may have deleted a key on purpose, which must then stay away.</remarks>
 /// <param name="mayBeLost">False if the restored state lacks the key.</param>
-internal sealed class LaterWrites(PutBackOrder order, Func<ReadOnlySpan<byte>, bool> isChosen, Func<int, ReadOnlySpan<byte>, bool> mayBeLost, TextWriter output)
+internal sealed class LaterWrites(
+    PutBackOrder order, ReturnMark mark, Func<ReadOnlySpan<byte>, bool> isChosen, Func<int, ReadOnlySpan<byte>, bool> mayBeLost, TextWriter output)
 {
     private readonly RecentWipes _recent = new(order.Rules.Only);
     private readonly byte[][] _excepted = [.. order.Rules.Except.Select(Encoding.UTF8.GetBytes)];
     private readonly Dictionary<LaterLog, ShardLog> _shards = [];
     private readonly Dictionary<int, Wipe> _lastWipes = [];
     private readonly List<string> _blindSpots = [];
-    private readonly LaterKeys _keys = new(Limits.LaterKeysBytesMax);
+    private readonly LaterKeys _keys = new(mark, Limits.LaterKeysBytesMax);
 
     // The wipes that clients have sent to any shard. A slot may move on to a shard whose own log lacks them.
     private readonly WipeSet _sentWipes = new();

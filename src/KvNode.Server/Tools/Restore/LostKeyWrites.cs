@@ -13,7 +13,8 @@ internal static class LostKeyWrites
     /// <param name="known">The effect of the key's earlier writes.</param>
     /// <param name="keyAt">The key's position in the command.</param>
     /// <param name="revision">See <see cref="WriteEffect.RevisionOf"/>.</param>
-    public static LaterKey Follow(LaterKey known, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision)
+    /// <param name="isOfTool">The write has the <see cref="ReturnMark"/>.</param>
+    public static LaterKey Follow(LaterKey known, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision, bool isOfTool)
     {
         if ((row.Name, args.Count) is ("GETEX", 2))
         {
@@ -38,7 +39,6 @@ internal static class LostKeyWrites
 
         // The logs of shards are read one by one, so a later write is known already if the key's slot has moved.
         var isWrittenSince = known.WrittenAtMs > wallMs;
-        var isOfTool = ReturnMark.IsIn(args);
         return known with
         {
             Lost = isOfTool ? known.Lost : LostWrite.Command,

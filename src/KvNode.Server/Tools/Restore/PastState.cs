@@ -25,6 +25,8 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     private LaterWrites? _later;
     private int _copies;
 
+    public ReturnMark Mark { get; } = new(string.Join('\n', [$"{options.ToTimeMs} {options.BeforeEntry} {options.SkippedEntry}", .. order.Rules.Only, "", .. order.Rules.Except]));
+
     public void Build(Action interrupted)
     {
         _scratch = new ScratchDirectory(options.DataDirectory, interrupted);
@@ -52,7 +54,7 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
 
     public LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, Func<int, ReadOnlySpan<byte>, bool> mayBeLost, IReadOnlySet<int> databases, long startMs)
     {
-        _later = new LaterWrites(order, isChosen, mayBeLost, output);
+        _later = new LaterWrites(order, Mark, isChosen, mayBeLost, output);
         Read(startMs);
         if (_later.CanReadOn)
         {
