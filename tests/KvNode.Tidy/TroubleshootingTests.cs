@@ -13,7 +13,7 @@ public sealed partial class TroubleshootingTests
     [
         "ADDSLOTS", "ALTER", "DIALECT", "EXEC", "FAILOVER", "FILE", "FLUSHDB", "GET", "JSON", "KVNCRYPT", "LMDB", "LOAD", "MULTI", "NOSORT",
         "OBJECT", "OPTIN", "PDEL", "POSIX", "PREFIX", "REPLICAOF", "RESP", "SEARCH", "SLEEP", "STORE", "UPDATE", "VSIM", "WITHCURSOR", "XNACK",
-        "COUNT", "DURATION", "METRICS", "SAMPLE", "SLOTS",
+        "CHECK", "COUNT", "DURATION", "METRICS", "SAMPLE", "SLOTS",
     ];
 
     [Fact]
