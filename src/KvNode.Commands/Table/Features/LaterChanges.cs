@@ -53,8 +53,8 @@ internal readonly record struct LaterKey(Lifetime? Lifetime, LostWrite Lost)
     /// <summary>The revision of the tool's own write, or of a later change of only the TTL. 0: the tool has not written the key, or a client has replaced it.</summary>
     public long OwnRevision { get; init; }
 
-    /// <summary>Since its return, a write without a condition has set the key's TTL. The earlier TTLs no longer matter.</summary>
-    public bool HasNewTtl { get; init; }
+    /// <summary>The key has returned with the TTL of <see cref="Lifetime"/>, or a write without a condition has set its TTL since.</summary>
+    public bool HasRightTtl { get; init; }
 
     /// <summary>A client has written the key since its return.</summary>
     public bool IsUsedAgain { get; init; }

@@ -24,6 +24,9 @@ internal readonly record struct Lifetime(long AliveAtMs, long EarliestMs, long L
     /// <summary>The end of a key that the view has.</summary>
     public static long EndIn(KeyspaceView view, in KeyInfo info) => info.ExpireAtMs == 0 ? Never : view.ClockOffset.ToWall(info.ExpireAtMs);
 
+    /// <summary>Whether the value ends at this time, whatever its own TTL was.</summary>
+    public bool AlwaysEndsAt(long wallMs) => EarliestMs == wallMs && LatestMs == wallMs && WithoutTtlMs == wallMs;
+
     /// <summary>Whether the value is gone by this time, whatever its own TTL was.</summary>
     public bool HasEndedBy(long wallMs) => Math.Max(LatestMs, WithoutTtlMs) <= wallMs;
 

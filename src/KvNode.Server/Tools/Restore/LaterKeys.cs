@@ -73,7 +73,7 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
     {
         var doubtful = _keys.Where(static pair => pair.Value.OwnRevision != 0)
             .Select(static pair => (pair.Key.Database, Key: Encoding.Latin1.GetBytes(pair.Key.Key), Later: pair.Value))
-            .Where(key => key.Later.Lost != LostWrite.None || key.Later is { Lifetime: not null, HasNewTtl: false } || IsRevived(key.Database, key.Key, key.Later))
+            .Where(key => key.Later.Lost != LostWrite.None || key.Later is { Lifetime: not null, HasRightTtl: false } || IsRevived(key.Database, key.Key, key.Later))
             .ToList();
         var found = new ReturnedKey?[doubtful.Count];
         foreach (var open in doubtful.Count == 0 ? [] : shards)

@@ -44,7 +44,7 @@ internal static class LostKeyWrites
             Lost = isOfTool ? known.Lost : LostWrite.Command,
             ReturnedAtMs = wallMs,
             OwnRevision = isOfTool && !isWrittenSince ? revision : 0,
-            HasNewTtl = false,
+            HasRightTtl = row.Name == "RESTORE" && known.Lifetime?.AlwaysEndsAt(NumberAt(args, 2)) == true,
             IsUsedAgain = isWrittenSince,
         };
     }
@@ -72,12 +72,12 @@ internal static class LostKeyWrites
 
         if (known.OwnRevision == 0 || wallMs < known.ReturnedAtMs)
         {
-            return known;
+            return known with { HasRightTtl = false };
         }
 
         // The value is still the tool's. A request with the old cookie renews a revived session, and must not save it.
         var hasCondition = IsExpire(row) && args.Count > 3;
-        return known with { OwnRevision = Math.Max(known.OwnRevision, revision), HasNewTtl = known.HasNewTtl || !hasCondition };
+        return known with { OwnRevision = Math.Max(known.OwnRevision, revision), HasRightTtl = known.HasRightTtl || !hasCondition };
     }
 
     /// <returns>The time at which the command ends any value that the key has. Null: it sets no such time.</returns>
