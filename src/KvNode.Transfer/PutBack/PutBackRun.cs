@@ -99,7 +99,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         }
     }
 
-    /// <summary>A key that gets another name or database is a copy, which no client has superseded.</summary>
+    /// <summary>A key that gets another name or database is a copy, which no client has superseded. It only lacks the clients' later writes.</summary>
     private Dictionary<(int Database, string Key), LaterKey> AtTarget(IReadOnlyDictionary<(int Database, string Key), LaterKey> changed)
     {
         Dictionary<(int Database, string Key), LaterKey> atTarget = [];
@@ -107,7 +107,14 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         {
             var name = Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key)));
             var target = (_rules.Databases.GetValueOrDefault(source.Database, source.Database), name);
-            atTarget[target] = target == source ? later : new LaterKey(Lifetime: null, LostWrite.Command);
+            if (target == source)
+            {
+                atTarget[target] = later;
+            }
+            else if (later.WrittenAtMs > 0 || later.Lifetime is not null)
+            {
+                atTarget[target] = new LaterKey(Lifetime: null, LostWrite.Command);
+            }
         }
 
         return atTarget;

@@ -48,6 +48,9 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 
     // The keys that come back although they have missed a write after the deletion.
     private readonly Dictionary<LostWrite, Group> _lostWrites = GroupsOf<LostWrite>();
+
+    // The keys that stay, but lack their old content.
+    private readonly Group _partial = new();
     private LaterChanges? _later;
 
     // The number of all keys; 0 while the state is being built.
@@ -83,6 +86,11 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         if (comesBack && LostWriteOf(database, key) is var lost and not LostWrite.None)
         {
             AddLostWrite(lost, database, key);
+        }
+        else if (outcome == KeyOutcome.Existing && !order.Replaces && _later?.Of(database, key) is { IsBegunAgain: true })
+        {
+            _partial.Add(database, key);
+            List("partial", database, key);
         }
         else
         {
@@ -127,6 +135,8 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         var (changed, sought) = (_lostWrites[LostWrite.Command], _lostWrites[LostWrite.SkippedByScript]);
         Name(changed, $"WARNING: {Keys(changed.Count)} {effect}, although written or deleted by a client after {_later?.Deletion}");
         Name(sought, $"WARNING: {Keys(sought.Count)} {effect}, although sought after {_later?.Deletion} by a script that may then have skipped a DEL, as in a logout");
+        Name(_partial, $"WARNING: {Keys(_partial.Count)} kept without the old content, because a write such as HSET or INCR came first after {_later?.Deletion}. "
+            + "--rename puts the old values beside the new ones, so that you can merge them");
         Name(_corrections[Correction.Open], "CHECK these keys, and delete those that must not be there");
         var written = this[KeyOutcome.Written] + (order.Replaces ? this[KeyOutcome.Existing] : 0);
         var done = written == 1 ? "was" : "were";

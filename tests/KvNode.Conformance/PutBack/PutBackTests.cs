@@ -360,6 +360,44 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         string PutBack() => _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
     }
 
+    /// <summary>No time lies between the commands of a transaction, as none does between the parts of a PDEL over shards.</summary>
+    [Fact]
+    public void TheWritesThatNoTimeIncludesAreAppliedOrNamed()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("HSET shop:cart a 1 b 2; MSET shop:logout 1 shop:plain 1 shop:set 1 shop:timed 1", ":2 +OK");
+        PutBackRig.AwaitArchive(client);
+        var time = PutBackRig.Now(client);
+        client.ExpectMatch($"MULTI; HDEL shop:cart a; DEL shop:logout; SETNX shop:plain 2; SET shop:set 2; PEXPIREAT shop:timed {Far}; PDEL shop:*; EXEC", @":4\]$");
+        PutBackRig.AwaitArchive(client);
+        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        Assert.Matches("WARNING: 2 keys put back, although written .*: 'shop:cart', 'shop:set'\n", output);
+        client.Expect("KEYS shop:*; PEXPIRETIME shop:timed", $"['shop:cart', 'shop:plain', 'shop:set', 'shop:timed'] :{Far}");
+        var flags = output.Split("the flags ")[1].Split('\n')[0].Split(' ');
+        Assert.Contains("HDEL", Program(0, ["log", _rig.Archive, .. flags]), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void AKeyThatWasBegunAgainIsNamedAndItsOldValueCanComeBesideIt()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("HSET shop:added a 1; HSET shop:anew a 1; MSET shop:plain 1 shop:set 1", ":1 :1 +OK");
+        PutBackRig.AwaitArchive(client);
+        var time = PutBackRig.Now(client);
+        client.Expect("PDEL shop:*; HSET shop:added b 2; EXPIRE shop:added 9000; DEL shop:anew; HSET shop:anew b 2; SET shop:set 2", ":4 :1 :1 :0 :1 +OK");
+        PutBackRig.AwaitArchive(client);
+        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list");
+        Assert.Contains("partial\t0\t\"shop:added\"\nkept\t0\t\"shop:anew\"\nback\t0\t\"shop:plain\"\nkept\t0\t\"shop:set\"\n", output, StringComparison.Ordinal);
+        Assert.Matches("WARNING: 1 key kept without the old content.*: 'shop:added'\n", output);
+
+        // The first run's own writes are no changes by clients.
+        output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list", "--rename", "shop:=old:");
+        Assert.Contains("back\t0\t\"old:plain\"\nchanged\t0\t\"old:set\"\n", output, StringComparison.Ordinal);
+        client.Expect("HKEYS old:added; HKEYS shop:added", "['a'] ['b']");
+    }
+
     [Fact]
     public void AKeyThatAScriptMayHaveWantedToDeleteIsNamed()
     {

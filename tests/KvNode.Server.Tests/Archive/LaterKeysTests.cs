@@ -59,6 +59,6 @@ public sealed class LaterKeysTests
     {
         var args = CommandReader.Parse(CommandArgs.Encode([.. write.Split(' ').Select(Encoding.ASCII.GetBytes)]));
         Assert.True(CommandTable.Default.TryFindRow(args, out var row));
-        _keys.Add(database: 0, row, args, keyAt: 1, wallMs, revision: wallMs, isWiped: true);
+        _keys.Add(database: 0, row, args, keyAt: 1, wallMs, revision: wallMs, WipePhase.Wiped);
     }
 }

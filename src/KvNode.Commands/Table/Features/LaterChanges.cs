@@ -61,6 +61,9 @@ internal readonly record struct LaterKey(Lifetime? Lifetime, LostWrite Lost)
 
     /// <summary>No wipe has come after that write. So if the key is missing, clients have emptied it.</summary>
     public bool IsUsedUp { get; init; }
+
+    /// <summary>A write such as HSET or INCR has made the key anew. Without the accident, it would have added to the old value.</summary>
+    public bool IsBegunAgain => Lost == LostWrite.Command && ReturnedAtMs == 0 && WrittenAtMs > 0 && Lifetime?.HasEndedBy(WrittenAtMs) != true;
 }
 
 /// <summary>A key that the tool has put back, as the cluster had it at the end of the archive.</summary>

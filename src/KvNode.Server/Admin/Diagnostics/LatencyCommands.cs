@@ -16,7 +16,7 @@ internal static class LatencyCommands
     private const CommandFlags Anytime = CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale;
 
     private const string Disabled =
-        "This node notes no events. `CONFIG SET latency-monitor-threshold <milliseconds>` lets it note those that take at least so long.\n";
+        "This node's latency monitor is off. `CONFIG SET latency-monitor-threshold <milliseconds>` lets it record further kinds of slow events.\n";
 
     private const string OfOneShard = "This report covers only this node's shard. At a balancer port (--balancer-addr) it covers all shards.\n";
 

@@ -5,6 +5,18 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Tools;
 
+/// <summary>How far the wipes have come for a key at the time of a command.</summary>
+internal enum WipePhase
+{
+    /// <summary>No wipe has had the key in its pattern.</summary>
+    Spared,
+
+    /// <summary>A wipe of the key has begun at some shard, but may not have reached the key. No restored state can have the command.</summary>
+    UnderWay,
+
+    Wiped,
+}
+
 /// <summary>The writes to each lost key after a wipe, in a bounded amount of memory.</summary>
 internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
 {
@@ -24,8 +36,7 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
     public bool HasOverflowed { get; private set; }
 
     /// <summary>Adds a write, or a read of a script that can delete.</summary>
-    /// <param name="isWiped">A wipe has certainly deleted the key before this command.</param>
-    public void Add(int database, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision, bool isWiped)
+    public void Add(int database, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision, WipePhase phase)
     {
         var name = (database, Encoding.Latin1.GetString(args[keyAt]));
         var isOfTool = mark.IsIn(row, args);
@@ -48,7 +59,9 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
 
         if (row is WriteCommand)
         {
-            _keys[name] = isWiped ? LostKeyWrites.Follow(known, row, args, keyAt, wallMs, revision, isOfTool) : LostKeyWrites.FollowOther(known, wallMs);
+            // A value that a client has written just before the wipe is lost too. The older value is then better than none, and the report names the key.
+            var isKnown = phase == WipePhase.Wiped || (phase == WipePhase.UnderWay && LostKeyWrites.DeletesOrSetsTtl(row));
+            _keys[name] = isKnown ? LostKeyWrites.Follow(known, row, args, keyAt, wallMs, revision, isOfTool) : LostKeyWrites.FollowOther(known, wallMs);
         }
         else if (known is { Lost: LostWrite.None, ReturnedAtMs: 0 })
         {

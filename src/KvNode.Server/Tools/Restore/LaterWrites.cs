@@ -100,8 +100,8 @@ internal sealed class LaterWrites(
         }
 
         var endMs = first.WallMs + Limits.WipeSpanMilliseconds;
-        var missed = parts.Where(part => RecentWipes.AreAlike(part.Wipe, first) && part.Wipe.Database == first.Database && part.Wipe.WallMs <= endMs)
-            .Select(static part => part.Before).Aggregate(Writes.None, Writes.Sum);
+        var accident = parts.FindAll(part => RecentWipes.AreAlike(part.Wipe, first) && part.Wipe.Database == first.Database && part.Wipe.WallMs <= endMs);
+        var missed = accident.Select(static part => part.Before).Aggregate(Writes.None, Writes.Sum);
         if (missed.Count > 0)
         {
             var count = string.Create(CultureInfo.InvariantCulture, $"{missed.Count:n0} {(missed.Count == 1 ? "write" : "writes")}");
@@ -109,7 +109,8 @@ internal sealed class LaterWrites(
             output.WriteLine(missed.FirstMs < first.WallMs
                 ? $"WARNING: this time is too early to undo {RecentWipes.NameOf(first)}: it leaves out {count} to these keys before that deletion{example}. "
                     + $"To include them, use --to-time {Moment.Text(first.WallMs - 1)}"
-                : $"WARNING: {count} to these keys came just as {RecentWipes.NameOf(first)} ran, so no --to-time includes them. 'kvnode log --values' shows them");
+                : $"WARNING: {count} to these keys came just as {RecentWipes.NameOf(first)} ran, so no --to-time includes them. To see them, "
+                    + $"give 'kvnode log' the flags --values --since {Moment.Text(first.WallMs)} --until {Moment.Text(accident[^1].Wipe.WallMs)}");
         }
 
         if (_lastWipes.Values.Where(wipe => used.Contains(wipe.Database)).MaxBy(static wipe => wipe.WallMs) is { } last && last.WallMs > endMs)
@@ -192,13 +193,11 @@ internal sealed class LaterWrites(
             }
 
             hasChosenKey = true;
-            if (mayBeLost(database, args[at]))
+            var phase = PhaseOf(shard, database, args[at], wallMs);
+            var isChange = row is WriteCommand && effect.RevisionOf(at) != 0;
+            if (mayBeLost(database, args[at]) && (phase == WipePhase.Wiped || (isChange && (isAfterWipe || phase == WipePhase.UnderWay))))
             {
-                var isWiped = shard.Wiped.Deletes(database, args[at]) || _sentWipes.Deletes(database, args[at], wallMs - Limits.WipeSpanMilliseconds);
-                if (isWiped || (isAfterWipe && row is WriteCommand))
-                {
-                    _keys.Add(database, row, args, at, wallMs, effect.RevisionOf(at), isWiped);
-                }
+                _keys.Add(database, row, args, at, wallMs, effect.RevisionOf(at), phase);
             }
         }
 
@@ -206,6 +205,17 @@ internal sealed class LaterWrites(
         {
             shard.Count(database, new Writes(1, wallMs));
         }
+    }
+
+    /// <remarks>The key's slot may have come from a shard that has run the wipe, so a wipe that was sent long enough ago counts too.</remarks>
+    private WipePhase PhaseOf(ShardLog shard, int database, ReadOnlySpan<byte> key, long wallMs)
+    {
+        if (shard.Wiped.Deletes(database, key) || _sentWipes.Deletes(database, key, wallMs - Limits.WipeSpanMilliseconds))
+        {
+            return WipePhase.Wiped;
+        }
+
+        return _sentWipes.Deletes(database, key, wallMs) ? WipePhase.UnderWay : WipePhase.Spared;
     }
 
     private void TakeWipe(ShardLog shard, Wipe wipe)

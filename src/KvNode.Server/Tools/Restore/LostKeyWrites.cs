@@ -56,6 +56,8 @@ internal static class LostKeyWrites
         return known.ReturnedAtMs > 0 && wallMs >= known.ReturnedAtMs ? known with { IsUsedAgain = true } : known with { Lost = LostWrite.Command };
     }
 
+    public static bool DeletesOrSetsTtl(CommandSpec row) => IsExpire(row) || row.Name is "DEL" or "UNLINK" or "GETDEL" or "DELEX" or "GETEX" or "PERSIST";
+
     /// <summary>Adds a write that deletes or replaces the value, or sets its TTL.</summary>
     private static LaterKey FollowEnd(LaterKey known, CommandSpec row, CommandArgs args, long wallMs, long endMs, long revision)
     {
