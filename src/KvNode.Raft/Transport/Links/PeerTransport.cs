@@ -104,18 +104,21 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
                 }
             }
 
+            List<PeerLink> added = [];
             foreach (var (peer, configured) in addressById)
             {
                 var address = _moved.GetValueOrDefault(peer, configured);
 
                 // An older configuration may still have an earlier node at this address: this node would call itself.
-                if (peer != Self.NodeId && address != Self.Address)
+                if (peer != Self.NodeId && address != Self.Address && TryAddMember(links, peer, address))
                 {
-                    CallFromNowOn(links, peer, address);
+                    added.Add(links[peer]);
                 }
             }
 
+            // The calls come last, because a connection is dropped if its link is not published.
             Publish(links);
+            added.ForEach(link => _ = Task.Run(() => KeepCallingAsync(link)));
         }
 
         foreach (var link in gone)
@@ -419,8 +422,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         }
     }
 
-    // Under the lock. A stranger's link becomes a member's, with its connections.
-    private void CallFromNowOn(Dictionary<ulong, PeerLink> links, ulong peer, string address)
+    // Under the lock. A stranger's link becomes a member's, with its connections. True: nobody calls the peer yet.
+    private bool TryAddMember(Dictionary<ulong, PeerLink> links, ulong peer, string address)
     {
         if (!links.TryGetValue(peer, out var link))
         {
@@ -430,10 +433,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
         var isNew = link.Address is null;
         link.Address = address;
-        if (isNew)
-        {
-            _ = Task.Run(() => KeepCallingAsync(link));
-        }
+        return isNew;
     }
 
     private async Task<PeerHello?> ShakeHandsAsync(PeerChannel channel)
