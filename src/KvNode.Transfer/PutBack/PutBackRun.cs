@@ -36,9 +36,9 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         var (total, databases, unmatched) = Survey(past);
 
         // A time that is far too early has no key at all, and the warning then names the right one.
-        var later = past.ReadLaterWrites(_rules.Keys.Has, _chosen.MayContain, databases, startMs);
+        var live = past.ReadLaterWrites(_rules.Keys.Has, _chosen.MayContain, databases, startMs);
         RequireKeys(total, unmatched);
-        later = later is null ? null : later with { Keys = AtTarget(later.Keys) };
+        var later = live is null ? null : live with { Keys = AtTarget(live.Keys) };
         _tally.Begin(total, later);
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
         var corrections = later is not null && order is { IsDryRun: false, Replaces: false } ? new LateCorrections(past, later, target, _tally) : null;
@@ -62,12 +62,14 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
             throw;
         }
 
+        string? problem = null;
         if (corrections is not null)
         {
             output.WriteLine("the keys are back; looking for deletions and TTLs that clients have sent meanwhile");
+            problem = corrections.Run(target.NowMs);
+            _tally.AddLatePartials(live!);
         }
 
-        var problem = corrections?.Run(target.NowMs);
         Invariant.Check(_tally.Total == total, "each key has one outcome");
         _tally.Report();
         if (_tally[KeyOutcome.Refused] > 0)

@@ -51,6 +51,9 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 
     // The keys that stay, but lack their old content.
     private readonly Group _partial = new();
+
+    // The other keys that stay. A client may have begun one of them again after the tool had read the log.
+    private readonly KeyFilter _kept = new();
     private LaterChanges? _later;
 
     // The number of all keys; 0 while the state is being built.
@@ -89,12 +92,30 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
         else if (outcome == KeyOutcome.Existing && !order.Replaces && _later?.Of(database, key) is { IsBegunAgain: true })
         {
-            _partial.Add(database, key);
-            List("partial", database, key);
+            AddPartial(database, key);
         }
         else
         {
+            if (outcome == KeyOutcome.Existing)
+            {
+                _kept.Add(database, key);
+            }
+
             List(WordFor(outcome), database, key);
+        }
+    }
+
+    /// <summary>Names the keys that have stayed, and that a client has begun again while the tool ran.</summary>
+    /// <param name="now">The writes up to the end of the tool's own.</param>
+    public void AddLatePartials(LaterChanges now)
+    {
+        foreach (var ((database, name), _) in now.Keys.Where(static pair => pair.Value.IsBegunAgain))
+        {
+            var key = Encoding.Latin1.GetBytes(name);
+            if (_kept.MayContain(database, key) && _later?.Of(database, key) is not { IsBegunAgain: true } && now.Of(database, key) is { IsBegunAgain: true })
+            {
+                AddPartial(database, key);
+            }
         }
     }
 
@@ -133,7 +154,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         Name(_corrections[Correction.Retimed], "given the TTL that a client had sent just before their return");
         var effect = order.IsDryRun ? "would be put back" : "put back";
         var (changed, sought) = (_lostWrites[LostWrite.Command], _lostWrites[LostWrite.SkippedByScript]);
-        Name(changed, $"WARNING: {Keys(changed.Count)} {effect}, although written or deleted by a client after {_later?.Deletion}");
+        Name(changed, $"WARNING: {Keys(changed.Count)} {effect}, although written by a client after {_later?.Deletion}; such a write is not repeated");
         Name(sought, $"WARNING: {Keys(sought.Count)} {effect}, although sought after {_later?.Deletion} by a script that may then have skipped a DEL, as in a logout");
         Name(_partial, $"WARNING: {Keys(_partial.Count)} kept without the old content, because a write such as HSET or INCR came first after {_later?.Deletion}. "
             + "--rename puts the old values beside the new ones, so that you can merge them");
@@ -188,6 +209,12 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         { Lifetime: not null } when order.Replaces => LostWrite.Command,
         { Lost: var lost } => lost,
     };
+
+    private void AddPartial(int database, ReadOnlySpan<byte> key)
+    {
+        _partial.Add(database, key);
+        List("partial", database, key);
+    }
 
     private void List(string word, int database, ReadOnlySpan<byte> key)
     {

@@ -121,6 +121,17 @@ public sealed class PutBackRaceTests : IDisposable
     }
 
     [Fact]
+    public void AKeyThatAClientBeginsAgainJustBeforeItsReturnIsNamed()
+    {
+        _client.Expect("HSET shop:before a 1; HSET shop:after a 1; SET shop:set 1", ":1 :1 +OK");
+        using var tool = DeleteAndStart(_beforeReturn.Port);
+        _beforeReturn.WhileHeld(() => _client.Expect("HSET shop:before b 2; SET shop:set 2", ":1 +OK"));
+        _afterReturn.WhileHeld(() => _client.Expect("HSET shop:after b 2", ":1"));
+        Assert.Matches("WARNING: 1 key kept without the old content.*: 'shop:before'\n", End(tool, 0));
+        _client.Expect("HLEN shop:before; HLEN shop:after", ":1 :2");
+    }
+
+    [Fact]
     public void ASecondRunRemovesWhatAKilledOneHasRevivedButNotAClientsOwnRestore()
     {
         _client.Expect("MSET shop:del 1 shop:own 1", "+OK");

@@ -24,7 +24,9 @@ public sealed class LaterKeysTests
 
         Add(200, "DEL k");
         Add(300, $"RESTORE k {Return}");
+        Add(400, "HSET 999 field new");
         Assert.False(_keys.HasOverflowed);
+        Assert.True(_keys.All[(0, "999")] is { IsUsedAgain: true, IsBegunAgain: false });
         Assert.Equal(300, _keys.All[(0, "k")].OwnRevision);
     }
 

@@ -37,7 +37,7 @@ internal interface IPastState
     /// <param name="mayBeLost">False if this state lacks the key in that database.</param>
     /// <param name="databases">The databases in which this state has chosen keys.</param>
     /// <param name="startMs">The tool began at this time. It must know each write that was acknowledged before.</param>
-    /// <returns>Null: no later deletion of these keys is known.</returns>
+    /// <returns>Null: no later deletion of these keys is known. <see cref="ReadOn"/> adds to the result.</returns>
     LaterChanges? ReadLaterWrites(Func<ReadOnlySpan<byte>, bool> isChosen, Func<int, ReadOnlySpan<byte>, bool> mayBeLost, IReadOnlySet<int> databases, long startMs);
 
     /// <summary>Continues after <see cref="ReadLaterWrites"/>, up to each write that was acknowledged before a time.</summary>

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
+using KvNode.Transfer.PutBack;
 
 namespace KvNode.Server.Tools;
 
@@ -26,6 +27,9 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
     private readonly Dictionary<(int Database, string Key), LaterKey> _keys = [];
     private long _bytes;
 
+    // The keys that the tool has put back, and that the table had no room for; and the time of the first one.
+    private (KeyFilter Keys, long SinceMs)? _unlisted;
+
     /// <summary>A name has one character for each byte.</summary>
     public IReadOnlyDictionary<(int Database, string Key), LaterKey> All => _keys;
 
@@ -45,6 +49,8 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
             // The tool may put back any number of keys. Its own writes must leave room for those of clients.
             if (_bytes > bytesMax / 2 && isOfTool && !KeptWipes.Deletes(database, args[keyAt]))
             {
+                _unlisted ??= (new KeyFilter(), wallMs);
+                _unlisted.Value.Keys.Add(database, args[keyAt]);
                 return;
             }
 
@@ -55,6 +61,10 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
             }
 
             _bytes += KeyOverheadBytes + (sizeof(char) * args[keyAt].Length);
+            if (_unlisted is var (unlisted, sinceMs) && sinceMs < wallMs && unlisted.MayContain(database, args[keyAt]))
+            {
+                known = known with { ReturnedAtMs = sinceMs };
+            }
         }
 
         if (row is WriteCommand)
