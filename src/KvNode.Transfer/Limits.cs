@@ -173,9 +173,6 @@ internal static class TransferLimits
     /// <summary>That tool names so many keys of each outcome.</summary>
     public const int PutBackShownKeysMax = 5;
 
-    /// <summary>That tool remembers the lost keys in a filter of so many bits, so that the applications' new keys cost it no memory.</summary>
-    public const int PutBackFilterBits = 1 << 27;
-
     /// <summary>That tool reads the log so often after it has put the keys back, if clients keep writing the keys that it must correct.</summary>
     public const int PutBackChecksMax = 5;
 

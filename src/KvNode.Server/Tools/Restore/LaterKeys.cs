@@ -2,7 +2,6 @@ using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
-using KvNode.Transfer.PutBack;
 
 namespace KvNode.Server.Tools;
 
