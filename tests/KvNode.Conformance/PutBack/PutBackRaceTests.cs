@@ -56,9 +56,10 @@ public sealed class PutBackRaceTests : IDisposable
         Assert.Matches("WARNING: 1 key put back, although written .*: 'shop:field'\nCHECK these keys[^']*: 'shop:used' [^']*\n", output);
         Assert.Contains("12 keys were put back, 1 exists and stays, 0 have expired. Then 7 keys were removed again.", output, StringComparison.Ordinal);
 
-        // The remedy ends the error.
-        _client.Expect("DEL shop:used", ":1");
-        Assert.Contains("0 keys were put back, 5 exist and stay", RunAgain(), StringComparison.Ordinal);
+        // A run that makes copies does not judge these keys. The remedy ends the error, and a key that was begun after its removal is right.
+        _ = _rig.Run(0, _rig.Archive, _source.Port, "--only", "shop:", "--to-time", _time, "--rename", "shop:=old:");
+        _client.Expect("DEL shop:used; HSET shop:hash new 1", ":1 :1");
+        Assert.Contains("0 keys were put back, 6 exist and stay", RunAgain(), StringComparison.Ordinal);
     }
 
     /// <summary>Each lost key has a twin that gets the same commands, so the server itself tells the right expiry time.</summary>

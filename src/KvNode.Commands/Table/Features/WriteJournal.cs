@@ -64,22 +64,26 @@ internal sealed class WriteJournal
     {
         // The nodes have not done these lookups, so they must not count against the write's budget.
         using var paused = view.Meter.Pause();
-        HashSet<int>? untouched = null;
+        Dictionary<int, long>? others = null;
         foreach (var at in new KeyPositions(row, args))
         {
-            if (view.TryGetInfo(args[at], out var info) && info.Revision != view.Revision)
+            var exists = view.TryGetInfo(args[at], out var info);
+            if (!exists || info.Revision != view.Revision)
             {
-                _ = (untouched ??= []).Add(at);
+                (others ??= [])[at] = exists ? 0 : WriteEffect.Missing;
             }
         }
 
-        return new WriteEffect(view.Revision, untouched);
+        return new WriteEffect(view.Revision, others);
     }
 }
 
-/// <param name="Untouched">The positions of the keys that exist, and that the write has left as they were.</param>
-internal readonly record struct WriteEffect(long Revision, HashSet<int>? Untouched)
+/// <param name="Others">The results of <see cref="RevisionOf"/> for the keys that do not have this revision, by their positions.</param>
+internal readonly record struct WriteEffect(long Revision, Dictionary<int, long>? Others)
 {
-    /// <returns>0: the write has left the key as it was, as a SETNX of a key that exists does.</returns>
-    public long RevisionOf(int keyAt) => Untouched?.Contains(keyAt) == true ? 0 : Revision;
+    /// <summary>The key does not exist after the write.</summary>
+    public const long Missing = -1;
+
+    /// <returns>The key's new revision, or <see cref="Missing"/>. 0: the write has left the key as it was, as a SETNX of a key that exists does.</returns>
+    public long RevisionOf(int keyAt) => Others?.GetValueOrDefault(keyAt, Revision) ?? Revision;
 }

@@ -16,6 +16,12 @@ internal static class LostKeyWrites
     /// <param name="isOfTool">The write has the <see cref="ReturnMark"/>.</param>
     public static LaterKey Follow(LaterKey known, CommandSpec row, CommandArgs args, int keyAt, long wallMs, long revision, bool isOfTool)
     {
+        if (revision == WriteEffect.Missing && wallMs >= known.ReturnedAtMs)
+        {
+            // The tool's value is gone, so the next write begins a key of the client's own.
+            known = known with { OwnRevision = 0 };
+        }
+
         if ((row.Name, args.Count) is ("GETEX", 2))
         {
             return known;
@@ -43,7 +49,7 @@ internal static class LostKeyWrites
         {
             Lost = isOfTool ? known.Lost : LostWrite.Command,
             ReturnedAtMs = wallMs,
-            OwnRevision = isOfTool && !isWrittenSince ? revision : 0,
+            OwnRevision = isOfTool && !isWrittenSince ? Math.Max(revision, 0) : 0,
             HasRightTtl = row.Name == "RESTORE" && known.Lifetime?.AlwaysEndsAt(NumberAt(args, 2)) == true,
             IsUsedAgain = isWrittenSince,
         };

@@ -25,7 +25,10 @@ internal sealed class PastState(RestoreOptions options, PutBackOrder order, Text
     private LaterWrites? _later;
     private int _copies;
 
-    public ReturnMark Mark { get; } = new(string.Join('\n', [$"{options.ToTimeMs} {options.BeforeEntry} {options.SkippedEntry}", .. order.Rules.Only, "", .. order.Rules.Except]));
+    public ReturnMark Mark { get; } = new(string.Join('\n', [
+        $"{options.ToTimeMs} {options.BeforeEntry} {options.SkippedEntry}",
+        .. order.Rules.Only, "", .. order.Rules.Except, "", .. order.Rules.Renames, "", .. order.Rules.Databases,
+    ]));
 
     public void Build(Action interrupted)
     {
