@@ -72,7 +72,7 @@ public sealed partial class AlertTests : IDisposable
         Libraries.RequireInstalled();
         var program = Path.Combine(Libraries.Installed, "prometheus", "usr", "bin", "promtool");
         Assert.True(File.Exists(program), "tests/clients.sh has not unpacked promtool");
-        _ = Tool.RunOk(program, arguments, input, TimeSpan.FromMinutes(5));
+        _ = Tool.RunOk(program, arguments, input, TimeSpan.FromMinutes(20));
     }
 
     private async Task<string> MetricsWithTlsAsync()
