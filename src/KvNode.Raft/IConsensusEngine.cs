@@ -97,7 +97,7 @@ public interface IConsensusEngine : IAsyncDisposable
     ValueTask<AdminOutcome> HandOverToAsync(string target) => TransferLeadershipAsync(target);
 
     /// <summary>Asks the program around another member's engine a short question, on the existing connection.</summary>
-    /// <returns>Null when there is no such connection, as to this node itself, or no answer within two seconds.</returns>
+    /// <returns>Null when there is no such connection, as to this node itself, or no answer within two seconds. A member's first connection gets two seconds too.</returns>
     ValueTask<byte[]?> AskHostAsync(ulong member, ReadOnlyMemory<byte> question) => new((byte[]?)null);
 
     /// <summary>Writes a backup of the state machine to the snapshot directory.</summary>

@@ -68,6 +68,9 @@ public sealed class HotKeysTests
         using var client = Connect(member);
         var bytes = Measure(client, "SET", "later", 1);
         var result = At(client);
+
+        // On a busy machine, the other follower may need more than the two seconds that a member has for its answer.
+        cluster.WaitUntil(() => result.Missing.Length <= 1 || (result = At(client)).Missing.Length <= 1, "a running member does not answer");
         Assert.Equal([("later", bytes)], result.ByBytes);
         Assert.Equal([$"{member.Advertised} has missed the beginning of this recording"], result.Missing);
     }

@@ -90,6 +90,9 @@ internal interface IPeerTransport : IDisposable
 
     bool IsConnected(ulong peer);
 
+    /// <summary>Completes when the first call of a member has connected or failed. A node that has no seat calls nobody, so it need not wait.</summary>
+    Task FirstCallOf(ulong peer) => Task.CompletedTask;
+
     /// <summary>Connected, and its last pings have come. A peer that is frozen or cut off stays connected for some seconds longer.</summary>
     bool IsHeard(ulong peer) => IsConnected(peer);
 

@@ -1,6 +1,8 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using KvNode.Raft.Core;
+using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using KvNode.Testing;
 using Xunit;
@@ -382,6 +384,38 @@ public sealed class PeerTransportTests
     }
 
     [Fact]
+    public async Task AQuestionWaitsForTheFirstCallOfItsMember()
+    {
+        using var slow = new ManualResetEventSlim();
+        using var one = new TestNode(1);
+        using var two = new TestNode(2, wrap: channel => slow.Wait(TestNode.Patience) ? channel : throw new TimeoutException());
+        one.Transport.SetPeers(new Dictionary<ulong, string> { [2] = two.Address, [3] = $"127.0.0.1:{Ports.Free()}" });
+        var questions = new HostQuestions();
+        var clock = Stopwatch.StartNew();
+        var asked = questions.AskAsync(one.Transport, member: 2, "who"u8.ToArray()).AsTask();
+        Assert.True(!asked.IsCompleted || clock.Elapsed > TimeSpan.FromSeconds(1));
+        slow.Set();
+        await one.Transport.FirstCallOf(2).WaitAsync(TestNode.Patience);
+        Assert.True(one.Transport.IsConnected(2));
+
+        // A member that is gone costs no time after its first call.
+        await one.Transport.FirstCallOf(3).WaitAsync(TestNode.Patience);
+        Assert.True(questions.AskAsync(one.Transport, member: 3, "who"u8.ToArray()).AsTask() is { IsCompleted: true, Result: null });
+        _ = await asked;
+    }
+
+    [Fact]
+    public async Task ANewMemberKeepsItsFirstConnectionIfTheListOfPeersIsReadSlowly()
+    {
+        using var one = new TestNode(1);
+        using var two = new TestNode(2);
+        one.Transport.SetPeers(new SlowPeers { [2] = two.Address });
+        await two.WhenCalledByAsync(one);
+        _ = await one.Sink.WaitAsync<Told.Connected>();
+        Assert.Empty(one.Sink.All.OfType<Told.Unreachable>());
+    }
+
+    [Fact]
     public async Task RequestsReachWhoeverListensAndAnswersComeBack()
     {
         using var one = new TestNode(1);
@@ -595,5 +629,19 @@ public sealed class PeerTransportTests
         public override long GetTimestamp() => Interlocked.Read(ref _ticks);
 
         public void Advance(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
+    }
+
+    /// <summary>Pauses after its last peer, as the caller's thread may on a busy machine.</summary>
+    private sealed class SlowPeers : Dictionary<ulong, string>, IEnumerable<KeyValuePair<ulong, string>>
+    {
+        IEnumerator<KeyValuePair<ulong, string>> IEnumerable<KeyValuePair<ulong, string>>.GetEnumerator()
+        {
+            foreach (var peer in this)
+            {
+                yield return peer;
+            }
+
+            Thread.Sleep(500);
+        }
     }
 }

@@ -25,6 +25,8 @@ internal sealed class HostQuestions
         _open[number] = answer;
         try
         {
+            // A node that has just started serves before it has reached each member. One that is still being called must not pass for a dead one.
+            await links.FirstCallOf(member).WaitAsync(Timeout, RunningTime.Shared);
             if (!links.SendNote(member, new NoteTag(NoteKind.Question, number), question.Span))
             {
                 return null;

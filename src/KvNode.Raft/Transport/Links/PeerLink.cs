@@ -15,6 +15,7 @@ internal sealed class PeerLink(ulong peer, IPeerSink sink, PayloadShelf payloads
 {
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _closing = new();
+    private readonly TaskCompletionSource _firstCall = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private PeerConnection? _called;
     private PeerConnection? _accepted;
     private PeerConnection? _outgoing;
@@ -43,6 +44,9 @@ internal sealed class PeerLink(ulong peer, IPeerSink sink, PayloadShelf payloads
     public PeerConnection? OutgoingConnection => Volatile.Read(ref _outgoing);
 
     public CancellationToken Closing => _closing.Token;
+
+    /// <summary>Completes at the first connection or failed call. Until then, a missing connection says nothing about the peer.</summary>
+    public Task FirstCall => _firstCall.Task;
 
     /// <summary>Whether a start of the peer this old may still connect.</summary>
     public bool IsOutdated(ulong incarnation)
@@ -83,6 +87,7 @@ internal sealed class PeerLink(ulong peer, IPeerSink sink, PayloadShelf payloads
             place = connection;
             other = outdated is null ? other : null;
             _ = Choose(connection.Peer.Address, "");
+            _ = _firstCall.TrySetResult();
 
             // Last, when all is in place: closing may come back here on this very thread.
             replaced?.Close("replaced by a new connection");
@@ -106,6 +111,7 @@ internal sealed class PeerLink(ulong peer, IPeerSink sink, PayloadShelf payloads
 
     public void OnCallFailed()
     {
+        _ = _firstCall.TrySetResult();
         lock (_lock)
         {
             if (_outgoing is null && !_isClosed)
@@ -179,6 +185,7 @@ internal sealed class PeerLink(ulong peer, IPeerSink sink, PayloadShelf payloads
             Disconnect(reason);
         }
 
+        _ = _firstCall.TrySetResult();
         _closing.Cancel();
     }
 

@@ -211,6 +211,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
     public bool IsConnected(ulong peer) => OutgoingConnection(peer) is not null;
 
+    public Task FirstCallOf(ulong peer) => Link(peer) is { Address: not null } link && _sink!.IsSeated ? link.FirstCall : Task.CompletedTask;
+
     public bool IsCalled => Array.Exists(Volatile.Read(ref _all), static link => link.OutgoingConnection is { IsAccepted: true })
         || Array.TrueForAll(Volatile.Read(ref _all), static link => link.OutgoingConnection is null);
 
