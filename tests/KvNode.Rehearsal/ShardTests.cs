@@ -40,15 +40,29 @@ public sealed class ShardTests : IDisposable
 
         // Without a time, the restore takes the last moment that both shards have.
         Assert.Equal("+OK", source.Ask("SET", "bar", "later"));
-        var indices = Array.ConvertAll(machines, static machine => long.Parse(machine.Info("raft", "raft_applied_index")!));
-        _stage.Until("the archive has all entries", () => machines.Index().All(one =>
-            long.Parse(one.Item.Info("persistence", "archive_index") ?? "0") >= indices[one.Index] && one.Item.Info("persistence", "archive_last_backup_time") != "0"));
+        AwaitArchive();
         var putBack = _stage.Run("kvnode", "restore", Bucket.Location, "--only", "foo", "--rename", "foo={foo}old", "--into", source.Url, "--data", _stage.Shared);
         Assert.Contains("1 key was put back", putBack, StringComparison.Ordinal);
         Assert.Equal("\"moved\"", target.Ask("GET", "{foo}old"));
+
+        // Under its own name, a key gets the TTL that a client has sent since, and the tool reads on in the bucket.
+        var before = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        _stage.Until("that time is over", () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() > before + 1);
+        Assert.Equal((":1", ":0"), (target.Ask("PDEL", "{foo}*"), target.Ask("EXPIRE", "{foo}old", "9000")));
+        AwaitArchive();
+        putBack = _stage.Run("kvnode", "restore", Bucket.Location, "--only", "{foo}", "--to-time", $"{before}", "--into", source.Url, "--data", _stage.Shared);
+        Assert.Contains("looking for deletions", putBack, StringComparison.Ordinal);
+        Assert.Equal(":1", target.Ask("PERSIST", "{foo}old"));
         Array.ForEach(machines, static machine => machine.Stop());
         var report = _stage.Run("kvnode", "restore", Bucket.Location, "--all-shards", "--data", Path.Combine(_stage.Shared, "restored"));
         _stage.Note(report);
         Assert.Equal(2, Directory.GetDirectories(Path.Combine(_stage.Shared, "restored")).Length);
+
+        void AwaitArchive()
+        {
+            var indices = Array.ConvertAll(machines, static machine => long.Parse(machine.Info("raft", "raft_applied_index")!));
+            _stage.Until("the archive has all entries", () => machines.Index().All(one =>
+                long.Parse(one.Item.Info("persistence", "archive_index") ?? "0") >= indices[one.Index] && one.Item.Info("persistence", "archive_last_backup_time") != "0"));
+        }
     }
 }

@@ -10,9 +10,12 @@ public sealed class HoldingRelay : IDisposable
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly TaskCompletionSource _held = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private int _toSkip;
 
-    public HoldingRelay(int serverPort, string word)
+    /// <param name="skipped">So many requests with the word pass first.</param>
+    public HoldingRelay(int serverPort, string word, int skipped = 0)
     {
+        _toSkip = skipped;
         _listener.Start();
         _ = Task.Run(async () =>
         {
@@ -56,7 +59,7 @@ public sealed class HoldingRelay : IDisposable
         var buffer = new byte[64 * 1024];
         while (await client.GetStream().ReadAsync(buffer) is > 0 and var count)
         {
-            if (buffer.AsSpan(0, count).IndexOf(word) >= 0 && _held.TrySetResult())
+            if (buffer.AsSpan(0, count).IndexOf(word) >= 0 && Interlocked.Decrement(ref _toSkip) < 0 && _held.TrySetResult())
             {
                 await _released.Task;
             }

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using System.Text;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
@@ -8,34 +7,32 @@ using KvNode.Storage;
 namespace KvNode.Transfer.PutBack;
 
 /// <summary>Applies the deletions and TTLs that clients have sent after the tool had read the log, but before it wrote the keys. A logout must not be undone.</summary>
-/// <remarks>The archive lags by some seconds, and a client may write the key in that time. So each correction has a condition, and one that fails is
-/// planned again from the next piece of the log. A deletion asks for the revision that the log shows. A key whose TTL is renewed every second never
-/// has that revision, so a later attempt asks for the old content instead. A new TTL asks for the old content and the old TTL.</remarks>
+/// <remarks>The archive lags by some seconds, and a client may write the key in that time. So each correction asks for the revision that the log shows,
+/// and one that fails is planned again from the next piece of the log. A key whose TTL is renewed every second never has that revision, and is left to
+/// the operator. Its content cannot decide, because a client may have set an equal value.</remarks>
 /// <param name="before">The log's content before this run wrote anything.</param>
 internal sealed class LateCorrections(IPastState past, LaterChanges before, PutBackTarget target, PutBackTally tally)
 {
-    // The arguments are the key's present expiry time, the SHA-1 of its payload, and its new expiry time. An empty condition always holds.
-    private const string Script = """
+    // The arguments are the key's revision, and its new expiry time.
+    private static readonly byte[] RetimeScript = Encoding.ASCII.GetBytes("""
         local key = KEYS[1]
-        if ARGV[1] ~= '' and redis.call('PEXPIRETIME', key) ~= tonumber(ARGV[1]) then return 0 end
-        if ARGV[2] ~= '' and redis.sha1hex(redis.call('DUMP', key) or '') ~= ARGV[2] then return 0 end
-        if ARGV[3] == '-1' then return redis.call('PERSIST', key) end
-        return redis.call('PEXPIREAT', key, ARGV[3])
-        """;
+        if redis.call('GETREV', key)[2] ~= tonumber(ARGV[1]) then return 0 end
+        if ARGV[2] == '-1' then return redis.call('PERSIST', key) end
+        return redis.call('PEXPIREAT', key, ARGV[2])
+        """);
 
     // The keys that the last check has left as they are, each with the reason.
     private readonly List<(ReturnedKey Key, string Cause)> _open = [];
 
-    // The keys that a client has written while the tool tried to delete them.
-    private readonly HashSet<(int Database, string Key)> _contested = [];
-
-    /// <param name="writtenMs">The tool's writes were over at this time.</param>
+    /// <summary>Call it when the tool's writes are over.</summary>
+    /// <param name="live">The result of <see cref="IPastState.ReadLaterWrites"/>, which grows as this reads on.</param>
     /// <returns>Null, or the sentence for people that says what is left to do.</returns>
-    public string? Run(long writtenMs)
+    public string? Run(LaterChanges live)
     {
         try
         {
-            var keys = past.ReadOn(writtenMs);
+            var keys = past.ReadOn(target.NowMs);
+            tally.AddLatePartials(live);
             foreach (var key in keys.Where(key => !key.IsRevived && key.Lost > (before.Of(key.Database, key.Key)?.Lost ?? LostWrite.None)))
             {
                 tally.AddLostWrite(key.Lost, key.Database, key.Key);
@@ -55,10 +52,6 @@ internal sealed class LateCorrections(IPastState past, LaterChanges before, PutB
         _open.ForEach(open => tally.AddCorrection(Correction.Open, open.Key.Database, open.Key.Key, open.Cause));
         return _open.Count == 0 ? null : $"you must check {PutBackTally.Keys(_open.Count)} yourself, as named above";
     }
-
-    private static byte[] TimeOf(long endMs) => CommandNumbers.Text(endMs == Lifetime.Never ? -1 : endMs);
-
-    private static (int Database, string Key) NameOf(ReturnedKey key) => (key.Database, Encoding.Latin1.GetString(key.Key));
 
     /// <returns>False: a client's write has come in between, so the next piece of the log must decide.</returns>
     private bool TryCorrect(List<ReturnedKey> keys)
@@ -95,11 +88,6 @@ internal sealed class LateCorrections(IPastState past, LaterChanges before, PutB
         var missed = correction == Correction.Deleted ? "a client had deleted it" : "a client had given it another TTL";
         var obstacle = reply.IsError ? $"the cluster answers {PrintableText.Of(reply.ToString().TrimEnd('.'))}" : "clients keep writing it";
         _open.Add((key, $"{missed}, but {obstacle}"));
-        if (correction == Correction.Deleted)
-        {
-            _ = _contested.Add(NameOf(key));
-        }
-
         return reply.IsError;
     }
 
@@ -137,29 +125,14 @@ internal sealed class LateCorrections(IPastState past, LaterChanges before, PutB
             return null;
         }
 
+        var revision = CommandNumbers.Text(key.Revision);
         if (!key.IsRevived && endMs > target.NowMs)
         {
-            return new Step(key, Correction.Retimed, Evaluate(key, TimeOf(key.EndMs), DigestOf(old, key.Key, info.Kind), endMs));
+            var time = CommandNumbers.Text(endMs == Lifetime.Never ? -1 : endMs);
+            return new Step(key, Correction.Retimed, new Request(key.Key, CommandArgs.Encode([.. "EVAL"u8], RetimeScript, [.. "1"u8], key.Key, revision, time)));
         }
 
-        if (_contested.Contains(NameOf(key)) && DigestOf(old, key.Key, info.Kind) is [_, ..] digest)
-        {
-            return new Step(key, Correction.Deleted, Evaluate(key, presentEnd: [], digest, endMs: 1));
-        }
-
-        return new Step(key, Correction.Deleted, new Request(key.Key, CommandArgs.Encode([.. "DELEX"u8], key.Key, [.. "IFREV"u8], CommandNumbers.Text(key.Revision))));
-    }
-
-    private static Request Evaluate(ReturnedKey key, byte[] presentEnd, byte[] digest, long endMs) =>
-        new(key.Key, CommandArgs.Encode([.. "EVAL"u8], Encoding.ASCII.GetBytes(Script), [.. "1"u8], key.Key, presentEnd, digest, TimeOf(endMs)));
-
-    /// <returns>Empty: the value has no payload that a script could compare.</returns>
-    private byte[] DigestOf(KeyspaceView view, byte[] key, ValueKind kind)
-    {
-        using var payload = new RespWriter { BytesMax = target.PayloadBytesMax };
-#pragma warning disable CA5350 // Scripts have only SHA-1, and nothing here is kept secret by it.
-        return PutBackWriter.TryDump(payload, view, key, kind) ? Encoding.ASCII.GetBytes(Convert.ToHexStringLower(SHA1.HashData(payload.Written))) : [];
-#pragma warning restore CA5350
+        return new Step(key, Correction.Deleted, new Request(key.Key, CommandArgs.Encode([.. "DELEX"u8], key.Key, [.. "IFREV"u8], revision)));
     }
 
     private sealed record Step(ReturnedKey Key, Correction Correction, Request Request);

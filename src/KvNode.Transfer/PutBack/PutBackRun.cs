@@ -22,7 +22,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
             .Select(Encoding.UTF8.GetBytes),
     ];
 
-    /// <summary>Returns only if each key is back, exists or has expired. It writes nothing before the whole state is built.</summary>
+    /// <summary>Returns only if each key is back as it should be, exists or has expired. It writes nothing before the whole state is built.</summary>
     /// <exception cref="FileNotFoundException">The state has no key with one of the prefixes.</exception>
     /// <exception cref="IOException">The target has failed, or has refused a key.</exception>
     /// <exception cref="UnauthorizedAccessException">The target's user lacks a right.</exception>
@@ -66,8 +66,11 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         if (corrections is not null)
         {
             output.WriteLine("the keys are back; looking for deletions and TTLs that clients have sent meanwhile");
-            problem = corrections.Run(target.NowMs);
-            _tally.AddLatePartials(live!);
+            problem = corrections.Run(live!);
+            if (problem is null && (_tally.NeedsRepair || live!.LacksNewKeys))
+            {
+                problem = "some need a check or a repair, as the warnings above say. See 'Repair partial and changed keys' in docs/recovery.md";
+            }
         }
 
         Invariant.Check(_tally.Total == total, "each key has one outcome");
@@ -115,7 +118,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
             }
             else if (later.WrittenAtMs > 0 || later.Lifetime is not null)
             {
-                atTarget[target] = new LaterKey(Lifetime: null, LostWrite.Command);
+                atTarget[target] = new LaterKey(Lifetime: null, LostWrite.Command) { IsOfCopy = true };
             }
         }
 

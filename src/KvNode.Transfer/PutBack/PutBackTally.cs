@@ -33,7 +33,7 @@ internal enum Correction
 {
     Deleted,
 
-    /// <summary>It has got the client's TTL.</summary>
+    /// <summary>The key has got the client's TTL.</summary>
     Retimed,
 
     /// <summary>The operator must decide.</summary>
@@ -60,6 +60,9 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     private long _expected;
 
     public long Total { get; private set; }
+
+    /// <summary>A key under its own name may differ from what it would be without the accident.</summary>
+    public bool NeedsRepair { get; private set; }
 
     public long this[KeyOutcome outcome] => _outcomes[outcome].Count;
 
@@ -96,7 +99,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         }
         else
         {
-            if (outcome == KeyOutcome.Existing)
+            if (outcome == KeyOutcome.Existing && !order.IsDryRun)
             {
                 _kept.Add(database, key);
             }
@@ -122,6 +125,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     /// <summary>A key has come back without this write.</summary>
     public void AddLostWrite(LostWrite lost, int database, ReadOnlySpan<byte> key)
     {
+        NeedsRepair |= _later?.Of(database, key) is not { IsOfCopy: true };
         _lostWrites[lost].Add(database, key);
         List(lost == LostWrite.Command ? "changed" : "sought", database, key);
     }
@@ -182,8 +186,13 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
             parts.Add(Phrase(KeyOutcome.Feed, "feed is left out", "feeds are left out"));
         }
 
-        var removed = _corrections[Correction.Deleted].Count;
-        output.WriteLine($"{string.Join(", ", parts)}.{(removed == 0 ? "" : $" Then {Keys(removed)} {(removed == 1 ? "was" : "were")} removed again.")}");
+        var summary = $"{string.Join(", ", parts)}.";
+        if (_corrections[Correction.Deleted].Count is > 0 and var removed)
+        {
+            summary += $" Then {Keys(removed)} {(removed == 1 ? "was" : "were")} removed again.";
+        }
+
+        output.WriteLine(summary);
     }
 
     private static Dictionary<T, Group> GroupsOf<T>()
@@ -212,6 +221,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 
     private void AddPartial(int database, ReadOnlySpan<byte> key)
     {
+        NeedsRepair = true;
         _partial.Add(database, key);
         List("partial", database, key);
     }

@@ -22,22 +22,6 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
     /// <summary>The keys that keep their names get this mark.</summary>
     public ReturnMark? Mark { get; init; }
 
-    /// <returns>False: the payload would be too long, would lack the rules of a time series, or could be misread by a Redis.</returns>
-    public static bool TryDump(RespWriter payload, KeyspaceView view, byte[] key, ValueKind kind)
-    {
-        payload.Reset();
-        try
-        {
-            var type = DataType.Of(kind);
-            return !type.HasLinks(view, key) && type.Rdb?.RefusalOfLength(view, key, payload.BytesMax) is null
-                && ValueDump.TryWrite(payload, view, key, kind) && ValueDump.RefusalOf(view, key, kind) is null;
-        }
-        catch (ReplyTooLargeException)
-        {
-            return false;
-        }
-    }
-
     public void Dispose() => _payload.Dispose();
 
     /// <param name="shared">A view of the store. It has the key, unless that has expired since. Its time moves on to the target's.</param>
@@ -72,7 +56,7 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         {
             Queue(Exists(name));
         }
-        else if (TryDump(_payload, view, key, info.Kind))
+        else if (TryDump(view, key, info.Kind))
         {
             var time = CommandNumbers.Text(expiry);
             byte[][] words = [[.. "RESTORE"u8], name, time, _payload.Written.ToArray(), [.. "ABSTTL"u8]];
@@ -113,6 +97,22 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
     private static Request Exists(byte[] name) => new(name, CommandArgs.Encode([.. "EXISTS"u8], name));
 
     private static bool IsFinal(ServerReply reply) => reply.IsError && TargetError.KindOf(reply.ToString()) is TargetErrorKind.Final or TargetErrorKind.Elsewhere;
+
+    /// <returns>False: the payload would be too long, would lack the rules of a time series, or could be misread by a Redis.</returns>
+    private bool TryDump(KeyspaceView view, byte[] key, ValueKind kind)
+    {
+        _payload.Reset();
+        try
+        {
+            var type = DataType.Of(kind);
+            return !type.HasLinks(view, key) && type.Rdb?.RefusalOfLength(view, key, _payload.BytesMax) is null
+                && ValueDump.TryWrite(_payload, view, key, kind) && ValueDump.RefusalOf(view, key, kind) is null;
+        }
+        catch (ReplyTooLargeException)
+        {
+            return false;
+        }
+    }
 
     /// <summary>A RESTORE with a time in the past would bring nothing, and with REPLACE it would delete the newer key.</summary>
     private bool IsAlive(StoreReadView view, byte[] key, byte[] name, out KeyInfo info)

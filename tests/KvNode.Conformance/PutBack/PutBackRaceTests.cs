@@ -68,8 +68,8 @@ public sealed class PutBackRaceTests : IDisposable
     {
         var (random, keys) = (new Random(2), Enumerable.Range(0, 300).ToList());
         string[] conditions = ["", "NX", "XX", "GT", "GT", "LT", "XX GT", "XX LT"];
-        keys.ForEach(key => SendToBoth(key, key % 2 == 0 ? "SET @ 1" : "HSET @ a 1 b 2"));
-        keys.ForEach(key => SendToBoth(key, key % 5 == 0 ? "PERSIST @" : $"PEXPIREAT @ {Later + random.Next(6)}"));
+        keys.ForEach(key => PutBackRig.SendToTwins(_client, key, key % 2 == 0 ? "SET @ 1" : "HSET @ a 1 b 2"));
+        keys.ForEach(key => PutBackRig.SendToTwins(_client, key, key % 5 == 0 ? "PERSIST @" : $"PEXPIREAT @ {Later + random.Next(6)}"));
         using var tool = DeleteAndStart(_beforeReturn.Port, "PDEL shop:*", afterAccident: SendSome);
         _beforeReturn.WhileHeld(() =>
         {
@@ -85,40 +85,50 @@ public sealed class PutBackRaceTests : IDisposable
         {
             foreach (var key in keys.SelectMany(key => Enumerable.Repeat(key, random.Next(3))))
             {
-                SendToBoth(key, random.Next(12) == 0 ? "PERSIST @" : $"PEXPIREAT @ {Later + random.Next(6)} {conditions[random.Next(conditions.Length)]}".TrimEnd());
+                PutBackRig.SendToTwins(_client, key, random.Next(12) == 0 ? "PERSIST @" : $"PEXPIREAT @ {Later + random.Next(6)} {conditions[random.Next(conditions.Length)]}".TrimEnd());
             }
         }
-
-        void SendToBoth(int key, string command) =>
-            _client.ExpectMatch($"{command.Replace("@", $"shop:{key}", StringComparison.Ordinal)}; {command.Replace("@", $"twin:{key}", StringComparison.Ordinal)}", "^[+:]");
     }
 
     /// <summary>The writes of the last two relays come after the tool has read the log, so only the conditions of its corrections see them.</summary>
     [Fact]
     public void AWriteJustBeforeACorrectionKeepsItsValueButARenewalSavesNoDeletedKey()
     {
-        _client.Expect("MSET shop:hot 1 shop:login 1 shop:ttl-new 1 shop:ttl-renewed 1 shop:then-new 1; HSET shop:hot-hash b 1 a 2", "+OK :2");
-        using var atSecondAttempt = new HoldingRelay(_beforeReturn.Port, "shop:then-new\r\n$0");
-        using var atFirstAttempt = new HoldingRelay(atSecondAttempt.Port, "DELEX");
+        _client.Expect("MSET shop:renewed 1 shop:login 1 shop:ttl-equal 1 shop:ttl-renewed 1 shop:then-equal 1; HSET shop:renewed-hash b 1 a 2", "+OK :2");
+        using var atSecondAttempt = new HoldingRelay(_beforeReturn.Port, "shop:then-equal\r\n$5\r\nIFREV", skipped: 1);
+        using var atFirstAttempt = new HoldingRelay(atSecondAttempt.Port, "IFREV");
         using var tool = DeleteAndStart(atFirstAttempt.Port);
         _beforeReturn.WhileHeld(() =>
-            _client.Expect("DEL shop:hot shop:hot-hash shop:login shop:then-new; EXPIRE shop:ttl-new 9000; EXPIRE shop:ttl-renewed 9000", ":0 :0 :0"));
+        {
+            _client.Expect("DEL shop:renewed shop:renewed-hash shop:login shop:then-equal", ":0");
+            _client.Expect("EXPIRE shop:ttl-equal 9000; EXPIRE shop:ttl-renewed 9000; EXPIRE shop:long 9000", ":0 :0 :0");
+        });
         _afterReturn.WhileHeld(static () => { });
         atFirstAttempt.WhileHeld(() =>
         {
-            Renew();
-            _client.Expect($"SET shop:login 1; EXPIRE shop:then-new 9000; SET shop:ttl-new new; PEXPIREAT shop:ttl-renewed {Later}", "+OK :1 +OK :1");
+            _client.Expect("EXPIRE shop:renewed 9000; EXPIRE shop:renewed-hash 9000; EXPIRE shop:then-equal 9000", ":1 :1 :1");
+            _client.Expect($"SET shop:login 1; SET shop:ttl-equal 1; SET shop:long new; PEXPIREAT shop:ttl-renewed {Later}", "+OK +OK +OK :1");
         });
-        atSecondAttempt.WhileHeld(() =>
-        {
-            Renew();
-            _client.Expect("SET shop:then-new new", "+OK");
-        });
+        atSecondAttempt.WhileHeld(() => _client.Expect("SET shop:then-equal 1", "+OK"));
         Assert.Contains("Then 2 keys were removed again.", End(tool, 0), StringComparison.Ordinal);
-        _client.Expect("EXISTS shop:hot shop:hot-hash; MGET shop:login shop:then-new shop:ttl-new", ":0 ['1', 'new', 'new']");
-        _client.Expect("PEXPIRETIME shop:ttl-new; PEXPIRETIME shop:ttl-renewed", $":-1 :{Later}");
+        _client.Expect("EXISTS shop:renewed shop:renewed-hash; MGET shop:login shop:then-equal shop:ttl-equal", ":0 ['1', '1', '1']");
+        _client.Expect("PEXPIRETIME shop:ttl-equal; PEXPIRETIME shop:long; PEXPIRETIME shop:ttl-renewed", $":-1 :-1 :{Later}");
+    }
 
-        void Renew() => _client.Expect("EXPIRE shop:hot 9000; EXPIRE shop:hot-hash 9000", ":1 :1");
+    [Fact]
+    public async Task ADeletedKeyThatIsRenewedWithoutAPauseIsAnError()
+    {
+        _client.Expect("SET shop:hot 1", "+OK");
+        using var tool = DeleteAndStart(_beforeReturn.Port);
+        _beforeReturn.WhileHeld(() => _client.Expect("DEL shop:hot", ":0"));
+        _afterReturn.WhileHeld(static () => { });
+        var ended = Task.Run(() => tool.WaitForExit(RedisServers.Patience));
+        RedisServers.Until(() => _client.Text("EXPIRE", "shop:hot", 9000) == ":0" || ended.IsCompleted);
+
+        // A slow machine may pause the renewals, and the tool then removes the key.
+        var isLeft = await ended == ExitCodes.Stale;
+        Assert.Matches(isLeft ? "CHECK .*'shop:hot' .*clients keep writing it" : "Then 1 key was removed again", tool.OutputText + tool.ErrorText);
+        _client.Expect("EXISTS shop:hot", isLeft ? ":1" : ":0");
     }
 
     [Fact]
@@ -128,7 +138,7 @@ public sealed class PutBackRaceTests : IDisposable
         using var tool = DeleteAndStart(_beforeReturn.Port);
         _beforeReturn.WhileHeld(() => _client.Expect("HSET shop:before b 2; SET shop:set 2", ":1 +OK"));
         _afterReturn.WhileHeld(() => _client.Expect("HSET shop:after b 2", ":1"));
-        Assert.Matches("WARNING: 1 key kept without the old content.*: 'shop:before'\n", End(tool, 0));
+        Assert.Matches("WARNING: 1 key kept without the old content.*: 'shop:before'\n", End(tool, ExitCodes.Stale));
         _client.Expect("HLEN shop:before; HLEN shop:after", ":1 :2");
     }
 

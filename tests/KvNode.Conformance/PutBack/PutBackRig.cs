@@ -34,6 +34,11 @@ internal sealed class PutBackRig : IDisposable
         }
     }
 
+    /// <summary>Sends a command for a key that gets lost, and for its twin, which does not.</summary>
+    /// <param name="command">An @ stands for the key.</param>
+    public static void SendToTwins(RespClient client, int key, string command) =>
+        client.ExpectMatch($"{command.Replace("@", $"shop:{key}", StringComparison.Ordinal)}; {command.Replace("@", $"twin:{key}", StringComparison.Ordinal)}", "^[+:]");
+
     /// <returns>The file.</returns>
     public string BackUp(int port)
     {

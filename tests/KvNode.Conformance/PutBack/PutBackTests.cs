@@ -196,7 +196,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         Assert.Contains("deleted\t0\t\"shop:a\"\ndeleted\t0\t\"shop:b\"\nkept\t0\t\"shop:c\"\nback\t0\t\"shop:d\"\nchanged\t0\t\"shop:e\"\n", plan, StringComparison.Ordinal);
         Assert.Matches("only --replace puts them back: 'shop:a', 'shop:b'\nWARNING: 1 key would be put back, although .* PDEL .*: 'shop:e'\n", plan);
         Assert.Matches("WARNING: 4 keys would be .*: 'old:a' in database 2", PutBack(0, "--to-time", time, "--dry-run", "--rename", "shop:=old:", "--database", "0=2"));
-        Assert.Contains("2 keys were put back, 1 exists and stays, 0 have expired, 2 stay deleted.", PutBack(0, "--to-time", time), StringComparison.Ordinal);
+        Assert.Contains("2 keys were put back, 1 exists and stays, 0 have expired, 2 stay deleted.", PutBack(ExitCodes.Stale, "--to-time", time), StringComparison.Ordinal);
         client.Expect("MGET shop:a shop:b shop:c shop:d shop:e", "[nil, nil, 'new', '1', '1']");
         _ = PutBack(0, "--to-time", time, "--replace");
         client.Expect("MGET shop:a shop:b shop:c", "['1', '1', '1']");
@@ -281,7 +281,8 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         client.Until("EXISTS clock", ":0");
         client.Expect("PERSIST shop:late", ":0");
         PutBackRig.AwaitArchive(client);
-        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        var output = _rig.Run(ExitCodes.Stale, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        Assert.Matches("WARNING: 1 key put back, although written .*: 'shop:zero'\n", output);
         Assert.Contains("5 keys were put back, 0 exist and stay, 3 have expired.", output, StringComparison.Ordinal);
         client.Expect("PEXPIRETIME shop:slid; PEXPIRETIME shop:kept; PEXPIRETIME shop:zero", $":{Far} :-1 :-1");
         client.Expect("PEXPIRETIME shop:gt; PEXPIRETIME shop:xx", $":{Far} :{Far}");
@@ -320,23 +321,20 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         using var client = source.Connect();
         var (random, keys) = (new Random(1), Enumerable.Range(0, 200).ToList());
         string[] conditions = ["", "NX", "XX", "gt", "GT", "LT", "XX GT", "XX LT"];
-        keys.ForEach(key => SendToBoth(key, key % 4 == 0 ? "SET @ 1" : $"SET @ 1 PXAT {NextTime()}"));
+        keys.ForEach(key => PutBackRig.SendToTwins(client, key, key % 4 == 0 ? "SET @ 1" : $"SET @ 1 PXAT {NextTime()}"));
         PutBackRig.AwaitArchive(client);
         var time = PutBackRig.Now(client);
         client.Expect("PDEL shop:*", ":200");
         PutBackRig.AwaitArchive(client);
         foreach (var key in keys.SelectMany(key => Enumerable.Repeat(key, 1 + random.Next(4))))
         {
-            SendToBoth(key, random.Next(12) == 0 ? "PERSIST @" : $"PEXPIREAT @ {(random.Next(8) == 0 ? 1 : NextTime())} {conditions[random.Next(conditions.Length)]}".TrimEnd());
+            PutBackRig.SendToTwins(client, key, random.Next(12) == 0 ? "PERSIST @" : $"PEXPIREAT @ {(random.Next(8) == 0 ? 1 : NextTime())} {conditions[random.Next(conditions.Length)]}".TrimEnd());
         }
 
         Assert.DoesNotContain("WARNING", _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time), StringComparison.Ordinal);
         Assert.Equal(keys.Select(key => client.Text("PEXPIRETIME", $"twin:{key}")), keys.Select(key => client.Text("PEXPIRETIME", $"shop:{key}")));
 
         long NextTime() => long.Parse(Far, CultureInfo.InvariantCulture) + random.Next(6);
-
-        void SendToBoth(int key, string command) =>
-            client.ExpectMatch($"{command.Replace("@", $"shop:{key}", StringComparison.Ordinal)}; {command.Replace("@", $"twin:{key}", StringComparison.Ordinal)}", "^[+:]");
     }
 
     [Fact]
@@ -349,15 +347,15 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         var time = PutBackRig.Now(client);
         client.Expect("PDEL shop:*; LPOP shop:jobs", ":3 nil");
         PutBackRig.AwaitArchive(client);
-        Assert.Contains("3 keys were put back", PutBack(), StringComparison.Ordinal);
+        Assert.Contains("3 keys were put back", PutBack(ExitCodes.Stale), StringComparison.Ordinal);
         client.Expect("LPOP shop:jobs; LTRIM shop:long 1 0", "'a' +OK");
-        Assert.Contains("0 keys were put back, 1 exists and stays, 0 have expired, 2 stay deleted.", PutBack(), StringComparison.Ordinal);
+        Assert.Contains("0 keys were put back, 1 exists and stays, 0 have expired, 2 stay deleted.", PutBack(0), StringComparison.Ordinal);
 
         // The operator clears the way, and begins again.
         client.Expect("PDEL shop:*", ":1");
-        Assert.Contains("3 keys were put back", PutBack(), StringComparison.Ordinal);
+        Assert.Contains("3 keys were put back", PutBack(ExitCodes.Stale), StringComparison.Ordinal);
 
-        string PutBack() => _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        string PutBack(int exitCode) => _rig.Run(exitCode, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
     }
 
     /// <summary>No time lies between the commands of a transaction, as none does between the parts of a PDEL over shards.</summary>
@@ -371,11 +369,26 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         var time = PutBackRig.Now(client);
         client.ExpectMatch($"MULTI; HDEL shop:cart a; DEL shop:logout; SETNX shop:plain 2; SET shop:set 2; PEXPIREAT shop:timed {Far}; PDEL shop:*; EXEC", @":4\]$");
         PutBackRig.AwaitArchive(client);
-        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        var output = _rig.Run(ExitCodes.Stale, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
         Assert.Matches("WARNING: 2 keys put back, although written .*: 'shop:cart', 'shop:set'\n", output);
         client.Expect("KEYS shop:*; PEXPIRETIME shop:timed", $"['shop:cart', 'shop:plain', 'shop:set', 'shop:timed'] :{Far}");
         var flags = output.Split("the flags ")[1].Split('\n')[0].Split(' ');
         Assert.Contains("HDEL", Program(0, ["log", _rig.Archive, .. flags]), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void AKeyThatNoTimeIncludesIsNoSuccess()
+    {
+        using var source = NodeProcess.Start(_rig.Folder.Sub("source"), "--backup-to", _rig.Archive);
+        using var client = source.Connect();
+        client.Expect("SET shop:old 1", "+OK");
+        PutBackRig.AwaitArchive(client);
+        var time = PutBackRig.Now(client);
+        client.ExpectMatch("MULTI; DEL shop:none; SET shop:new 1; PDEL shop:*; EXEC", @":2\]$");
+        PutBackRig.AwaitArchive(client);
+        var output = _rig.Run(ExitCodes.Stale, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time);
+        Assert.Contains("do not come back, such as 'shop:new'", output, StringComparison.Ordinal);
+        client.Expect("KEYS shop:*", "['shop:old']");
     }
 
     [Fact]
@@ -388,7 +401,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         var time = PutBackRig.Now(client);
         client.Expect("PDEL shop:*; HSET shop:added b 2; EXPIRE shop:added 9000; DEL shop:anew; HSET shop:anew b 2; SET shop:set 2", ":4 :1 :1 :0 :1 +OK");
         PutBackRig.AwaitArchive(client);
-        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list");
+        var output = _rig.Run(ExitCodes.Stale, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list");
         Assert.Contains("partial\t0\t\"shop:added\"\nkept\t0\t\"shop:anew\"\nback\t0\t\"shop:plain\"\nkept\t0\t\"shop:set\"\n", output, StringComparison.Ordinal);
         Assert.Matches("WARNING: 1 key kept without the old content.*: 'shop:added'\n", output);
 
@@ -413,7 +426,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         client.Expect("EVAL return(redis.call('EXISTS',KEYS[1])==1)and(redis.call('EXPIRE',KEYS[1],9)) 1 shop:renewed", "nil");
         client.Expect("EVAL return(redis.call('EXISTS',KEYS[1])==1)and(redis.call('HDEL',KEYS[1],9)) 1 shop:hdel", "nil");
         PutBackRig.AwaitArchive(client);
-        var output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list");
+        var output = _rig.Run(ExitCodes.Stale, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list");
         Assert.Contains("sought\t0\t\"shop:eval\"\nsought\t0\t\"shop:function\"\nback\t0\t\"shop:hdel\"\n", output, StringComparison.Ordinal);
         Assert.Matches("WARNING: 2 keys put back, although sought after .* DEL.*: 'shop:eval', 'shop:function'\n5 keys were put back", output);
     }
@@ -432,6 +445,11 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         var output = _rig.Run(ExitCodes.Stale, _rig.Archive, Port, "--only", "shop:", "--to-time", time);
         Assert.Matches("(?s)WARNING: .* may lack writes after .* knows no deletion.*the keys are back, but", output);
         _client.Expect("KEYS shop:*", "['shop:b']");
+
+        // A running cluster's archive would soon reach a time just behind its end.
+        var end = DateTimeOffset.Parse(output.Split("may lack writes after ")[1][.."2026-12-25T09:58:14.250Z".Length], CultureInfo.InvariantCulture);
+        var soon = $"{end.ToUnixTimeMilliseconds() + 5000}";
+        Assert.Contains("has only just passed", _rig.Run(ExitCodes.NoInput, _rig.Archive, Port, "--only", "shop:", "--to-time", soon), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -46,9 +46,10 @@ public sealed class ShardPutBackTests : IDisposable
         Assert.Contains("has reached only some shards", Run(ExitCodes.NoInput, _shards.FrontPort(1), torn), StringComparison.Ordinal);
         _front.Expect("DBSIZE", ":0");
 
+        // Two of the keys have gone by a DEL and not by the PDEL, so the tool wants them checked.
         foreach (var port in (int[])[_shards.FrontPort(1), _shards.Nodes[2].Port])
         {
-            Assert.Contains($"{Carts + 7} keys were put back, 0 exist", Run(0, port, before), StringComparison.Ordinal);
+            Assert.Contains($"{Carts + 7} keys were put back, 0 exist", Run(ExitCodes.Stale, port, before), StringComparison.Ordinal);
             _front.Expect(Check, Whole);
             Empty();
         }

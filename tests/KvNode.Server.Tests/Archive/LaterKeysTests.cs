@@ -22,6 +22,11 @@ public sealed class LaterKeysTests
             Add(100, $"RESTORE {key} {Return}");
         }
 
+        for (var read = 0; read < 1000; read++)
+        {
+            Add(150, "GET 998");
+        }
+
         Add(200, "DEL k");
         Add(300, $"RESTORE k {Return}");
         Add(400, "HSET 999 field new");

@@ -8,6 +8,9 @@ namespace KvNode.Commands.Table.Features;
 /// <param name="Wipes">The later wipes of a part of these keys, such as the sessions of one user.</param>
 internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Database, string Key), LaterKey> Keys, WipeSet Wipes)
 {
+    /// <summary>Clients have created keys just as the wipe ran. No earlier state has them.</summary>
+    public bool LacksNewKeys { get; init; }
+
     /// <returns>The writes that count if the key is put back now. Null: no client has touched the key.</returns>
     public LaterKey? Of(int database, ReadOnlySpan<byte> key)
     {
@@ -21,7 +24,12 @@ internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Da
             return null;
         }
 
-        return known with { Lifetime = known.IsUsedUp ? Lifetime.Deleted : known.Lifetime, Lost = known.IsUsedAgain ? LostWrite.Command : known.Lost };
+        if (known.IsUsedUp)
+        {
+            known = known with { Lifetime = Lifetime.Deleted };
+        }
+
+        return known.IsUsedAgain ? known with { Lost = LostWrite.Command } : known;
     }
 }
 
@@ -61,6 +69,9 @@ internal readonly record struct LaterKey(Lifetime? Lifetime, LostWrite Lost)
 
     /// <summary>No wipe has come after that write. So if the key is missing, clients have emptied it.</summary>
     public bool IsUsedUp { get; init; }
+
+    /// <summary>The key gets another name or database, so it is meant to have the old value.</summary>
+    public bool IsOfCopy { get; init; }
 
     /// <summary>A write such as HSET or INCR has made the key anew. Without the accident, it would have added to the old value.</summary>
     public bool IsBegunAgain => Lost == LostWrite.Command && ReturnedAtMs == 0 && WrittenAtMs > 0 && Lifetime?.HasEndedBy(WrittenAtMs) != true;

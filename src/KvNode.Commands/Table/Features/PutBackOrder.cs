@@ -49,5 +49,5 @@ internal interface IPastState
     Action<long> BeginProgress(string step, long keys);
 }
 
-/// <summary>The keys are back, but some of them may lack a deletion or a TTL that a client has sent while the tool ran.</summary>
+/// <summary>The keys are back, but some of them may lack a client's write or their old content.</summary>
 internal sealed class StaleKeysException(string message) : Exception(message);

@@ -45,6 +45,17 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
         var isOfTool = mark.IsIn(row, args);
         if (!_keys.TryGetValue(name, out var known))
         {
+            if (_unlisted is var (unlisted, sinceMs) && sinceMs < wallMs && unlisted.MayContain(database, args[keyAt]))
+            {
+                known = known with { ReturnedAtMs = sinceMs };
+            }
+
+            // The script has found the key, so there is nothing to remember.
+            if (row is not WriteCommand && known.ReturnedAtMs > 0)
+            {
+                return;
+            }
+
             // The tool may put back any number of keys. Its own writes must leave room for those of clients.
             if (_bytes > bytesMax / 2 && isOfTool && !KeptWipes.Deletes(database, args[keyAt]))
             {
@@ -60,10 +71,6 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
             }
 
             _bytes += KeyOverheadBytes + (sizeof(char) * args[keyAt].Length);
-            if (_unlisted is var (unlisted, sinceMs) && sinceMs < wallMs && unlisted.MayContain(database, args[keyAt]))
-            {
-                known = known with { ReturnedAtMs = sinceMs };
-            }
         }
 
         if (row is WriteCommand)
@@ -95,14 +102,15 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
     {
         var doubtful = _keys.Where(static pair => pair.Value.OwnRevision != 0)
             .Select(static pair => (pair.Key.Database, Key: Encoding.Latin1.GetBytes(pair.Key.Key), Later: pair.Value))
-            .Where(key => key.Later.Lost != LostWrite.None || key.Later is { Lifetime: not null, HasRightTtl: false } || IsRevived(key.Database, key.Key, key.Later))
+            .Select(key => (key.Database, key.Key, key.Later, IsRevived: IsRevived(key.Database, key.Key, key.Later)))
+            .Where(static key => key.IsRevived || key.Later.Lost != LostWrite.None || key.Later is { Lifetime: not null, HasRightTtl: false })
             .ToList();
         var found = new ReturnedKey?[doubtful.Count];
         foreach (var open in doubtful.Count == 0 ? [] : shards)
         {
             using var state = open();
             using var view = state.Store.OpenView();
-            foreach (var (at, (database, key, later)) in doubtful.Index())
+            foreach (var (at, (database, key, later, isRevived)) in doubtful.Index())
             {
                 // During a move two shards store the keys of a slot.
                 view.Database = database;
@@ -111,7 +119,7 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
                     found[at] = new ReturnedKey(database, key, later.Lifetime ?? Lifetime.Unchanged, info.Revision, Lifetime.EndIn(view, info))
                     {
                         Lost = later.Lost,
-                        IsRevived = IsRevived(database, key, later),
+                        IsRevived = isRevived,
                         IsChanged = later.IsUsedAgain || info.Revision != later.OwnRevision,
                     };
                 }

@@ -113,6 +113,12 @@ internal sealed class LaterWrites(
                     + $"give 'kvnode log' the flags --values --since {Moment.Text(first.WallMs)} --until {Moment.Text(accident[^1].Wipe.WallMs)}");
         }
 
+        var newKey = missed.FirstMs < first.WallMs ? null : missed.NewKey;
+        if (newKey is not null)
+        {
+            output.WriteLine($"WARNING: the keys that those writes have created do not come back, such as '{PrintableText.Of(ByteText.Decode(newKey))}'");
+        }
+
         if (_lastWipes.Values.Where(wipe => used.Contains(wipe.Database)).MaxBy(static wipe => wipe.WallMs) is { } last && last.WallMs > endMs)
         {
             output.WriteLine($"WARNING: this also undoes the further deletions of these keys, up to {RecentWipes.NameOf(last)}. --except leaves a prefix out");
@@ -135,7 +141,7 @@ internal sealed class LaterWrites(
         }
 
         _keys.MarkUsedUp([.. _shards.Values.Select(static shard => shard.Wiped)]);
-        return new LaterChanges(RecentWipes.NameOf(first), _keys.All, _keys.KeptWipes);
+        return new LaterChanges(RecentWipes.NameOf(first), _keys.All, _keys.KeptWipes) { LacksNewKeys = newKey is not null };
     }
 
     /// <returns>Null: it is another command.</returns>
@@ -185,6 +191,7 @@ internal sealed class LaterWrites(
 
         var isAfterWipe = shard.FirstWipes.ContainsKey(database) || shard.FirstWipes.ContainsKey(Wipe.AllDatabases);
         var hasChosenKey = false;
+        string? newKey = null;
         foreach (var at in new KeyPositions(row, args))
         {
             if (!isChosen(args[at]))
@@ -195,7 +202,14 @@ internal sealed class LaterWrites(
             hasChosenKey = true;
             var phase = PhaseOf(shard, database, args[at], wallMs);
             var isChange = row is WriteCommand && effect.RevisionOf(at) != 0;
-            if (mayBeLost(database, args[at]) && (phase == WipePhase.Wiped || (isChange && (isAfterWipe || phase == WipePhase.UnderWay))))
+            if (!mayBeLost(database, args[at]))
+            {
+                if (phase == WipePhase.UnderWay && effect.RevisionOf(at) > 0)
+                {
+                    newKey = Encoding.Latin1.GetString(args[at]);
+                }
+            }
+            else if (phase == WipePhase.Wiped || (isChange && (isAfterWipe || phase == WipePhase.UnderWay)))
             {
                 _keys.Add(database, row, args, at, wallMs, effect.RevisionOf(at), phase);
             }
@@ -203,7 +217,7 @@ internal sealed class LaterWrites(
 
         if (hasChosenKey && LoggedCommands.IsClientWrite(row))
         {
-            shard.Count(database, new Writes(1, wallMs));
+            shard.Count(database, new Writes(1, wallMs, NewKey: newKey));
         }
     }
 
@@ -251,11 +265,13 @@ internal sealed class LaterWrites(
 
     /// <param name="FirstMs">The wall time of the earliest one.</param>
     /// <param name="Wipe">One of them that has deleted a part of the keys.</param>
-    private readonly record struct Writes(long Count, long FirstMs, Wipe? Wipe = null)
+    /// <param name="NewKey">A key that one of them has created just as the wipe ran, with one character for each byte.</param>
+    private readonly record struct Writes(long Count, long FirstMs, Wipe? Wipe = null, string? NewKey = null)
     {
         public static Writes None => new(0, long.MaxValue);
 
-        public static Writes Sum(Writes first, Writes second) => new(first.Count + second.Count, Math.Min(first.FirstMs, second.FirstMs), first.Wipe ?? second.Wipe);
+        public static Writes Sum(Writes first, Writes second) =>
+            new(first.Count + second.Count, Math.Min(first.FirstMs, second.FirstMs), first.Wipe ?? second.Wipe, first.NewKey ?? second.NewKey);
     }
 
     /// <summary>The writes and the first deletion that one shard's log has had so far, by database.</summary>
