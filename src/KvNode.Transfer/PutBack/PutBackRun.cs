@@ -38,7 +38,7 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         // A time that is far too early has no key at all, and the warning then names the right one.
         var live = past.ReadLaterWrites(_rules.Keys.Has, _chosen.MayContain, databases, startMs);
         RequireKeys(total, unmatched);
-        var later = live is null ? null : live with { Keys = AtTarget(live.Keys) };
+        var later = live is null ? null : live with { Keys = WithoutCopies(live.Keys) };
         _tally.Begin(total, later);
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
         var corrections = later is not null && order is { IsDryRun: false, Replaces: false } ? new LateCorrections(past, later, target, _tally) : null;
@@ -104,26 +104,10 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         }
     }
 
-    /// <summary>A key that gets another name or database is a copy, which no client has superseded. It only lacks the clients' later writes.</summary>
-    private Dictionary<(int Database, string Key), LaterKey> AtTarget(IReadOnlyDictionary<(int Database, string Key), LaterKey> changed)
-    {
-        Dictionary<(int Database, string Key), LaterKey> atTarget = [];
-        foreach (var (source, later) in changed)
-        {
-            var name = Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(source.Key)));
-            var target = (_rules.Databases.GetValueOrDefault(source.Database, source.Database), name);
-            if (target == source)
-            {
-                atTarget[target] = later;
-            }
-            else if (later.WrittenAtMs > 0 || later.Lifetime is not null)
-            {
-                atTarget[target] = new LaterKey(Lifetime: null, LostWrite.Command) { IsOfCopy = true };
-            }
-        }
-
-        return atTarget;
-    }
+    /// <summary>A key that gets another name or database is a copy, which is meant to have the old value.</summary>
+    private Dictionary<(int Database, string Key), LaterKey> WithoutCopies(IReadOnlyDictionary<(int Database, string Key), LaterKey> changed) =>
+        changed.Where(pair => _rules.Databases.GetValueOrDefault(pair.Key.Database, pair.Key.Database) == pair.Key.Database
+            && Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(pair.Key.Key))) == pair.Key.Key).ToDictionary();
 
     /// <returns>The number of chosen keys, their databases, and the first prefix that no key has.</returns>
     private (long Total, HashSet<int> Databases, string? Unmatched) Survey(IPastState past)

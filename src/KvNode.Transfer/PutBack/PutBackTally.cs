@@ -61,8 +61,8 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 
     public long Total { get; private set; }
 
-    /// <summary>A key under its own name may differ from what it would be without the accident.</summary>
-    public bool NeedsRepair { get; private set; }
+    /// <summary>A key may differ from what it would be without the accident.</summary>
+    public bool NeedsRepair => _partial.Count > 0 || _lostWrites.Values.Any(static group => group.Count > 0);
 
     public long this[KeyOutcome outcome] => _outcomes[outcome].Count;
 
@@ -76,12 +76,16 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 
     public static string Keys(long count) => string.Create(CultureInfo.InvariantCulture, $"{count:n0} {(count == 1 ? "key" : "keys")}");
 
-    /// <param name="later">Its keys have their names and databases at the target.</param>
+    /// <param name="later">It has only the keys that keep their names and databases.</param>
     public void Begin(long expected, LaterChanges? later) => (_expected, _later) = (expected, later);
 
     /// <summary>A client's later deletion is a newer write too, so only <c>--replace</c> undoes it.</summary>
     /// <returns>Null: the key keeps its own TTL.</returns>
     public Lifetime? LifetimeOf(int database, ReadOnlySpan<byte> key) => order.Replaces ? null : _later?.Of(database, key)?.Lifetime;
+
+    /// <summary>The archive tells that only of the cluster that has written it. Another one, such as for staging, still lacks the key.</summary>
+    public bool IsBackIn(ulong cluster, int database, ReadOnlySpan<byte> key) =>
+        !order.Replaces && _later?.Of(database, key) is { IsBack: true } && _later.Clusters.Contains(cluster);
 
     /// <param name="reason">The target's error.</param>
     public void Add(KeyOutcome outcome, int database, ReadOnlySpan<byte> key, string? reason = null)
@@ -125,7 +129,6 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
     /// <summary>A key has come back without this write.</summary>
     public void AddLostWrite(LostWrite lost, int database, ReadOnlySpan<byte> key)
     {
-        NeedsRepair |= _later?.Of(database, key) is not { IsOfCopy: true };
         _lostWrites[lost].Add(database, key);
         List(lost == LostWrite.Command ? "changed" : "sought", database, key);
     }
@@ -161,7 +164,7 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
         Name(changed, $"WARNING: {Keys(changed.Count)} {effect}, although written by a client after {_later?.Deletion}; such a write is not repeated");
         Name(sought, $"WARNING: {Keys(sought.Count)} {effect}, although sought after {_later?.Deletion} by a script that may then have skipped a DEL, as in a logout");
         Name(_partial, $"WARNING: {Keys(_partial.Count)} kept without the old content, because a write such as HSET or INCR came first after {_later?.Deletion}. "
-            + "--rename puts the old values beside the new ones, so that you can merge them");
+            + "--rename puts the old values beside the new ones, so that you can merge them. Do that only once, because a later run still names the merged keys");
         Name(_corrections[Correction.Open], "CHECK these keys, and delete those that must not be there");
         var written = this[KeyOutcome.Written] + (order.Replaces ? this[KeyOutcome.Existing] : 0);
         var done = written == 1 ? "was" : "were";
@@ -221,7 +224,6 @@ internal sealed class PutBackTally(PutBackOrder order, TextWriter output)
 
     private void AddPartial(int database, ReadOnlySpan<byte> key)
     {
-        NeedsRepair = true;
         _partial.Add(database, key);
         List("partial", database, key);
     }

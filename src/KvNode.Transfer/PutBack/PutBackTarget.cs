@@ -53,6 +53,9 @@ internal sealed class PutBackTarget(ServerAddress address) : IDisposable
     /// <summary>The error of MULTI; null: the user may send it.</summary>
     public string? TransactionRefusal { get; private set; }
 
+    /// <summary>Of the shard at the address. 0: it is no KvNode, or the user may not ask.</summary>
+    public ulong ClusterId { get; private set; }
+
     public void Dispose() => Disconnect();
 
     /// <summary>Logs in, and asks for what the user may know. It changes nothing, and its connection does not stay open during the replay.</summary>
@@ -69,6 +72,11 @@ internal sealed class PutBackTarget(ServerAddress address) : IDisposable
         if (client.Ask("CONFIG", "GET", "proto-max-bulk-len").Items is [_, var limit] && NumberIn(limit) is { } bytes)
         {
             PayloadBytesMax = (int)Math.Min(PayloadBytesMax, bytes);
+        }
+
+        if (ulong.TryParse(client.Ask("INFO", "raft").Field("raft_cluster_id"), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var clusterId))
+        {
+            ClusterId = clusterId;
         }
 
         // A transaction checks the rights to a command that it queues, and the end of the connection discards it.

@@ -52,6 +52,10 @@ internal sealed class PutBackWriter(PutBackOrder order, SyncRules rules, PutBack
         {
             Queue(Exists(name) with { IfMissing = expiry == Lifetime.EndIn(view, info) ? KeyOutcome.Expired : KeyOutcome.Superseded });
         }
+        else if (tally.IsBackIn(target.ClusterId, database, name))
+        {
+            Queue(Exists(name) with { IfMissing = KeyOutcome.Superseded });
+        }
         else if (order.IsDryRun)
         {
             Queue(Exists(name));

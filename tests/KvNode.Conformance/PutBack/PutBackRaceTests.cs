@@ -164,6 +164,26 @@ public sealed class PutBackRaceTests : IDisposable
     }
 
     [Fact]
+    public void ASecondRunRevivesNoKeyForAMomentButStillFillsAnotherCluster()
+    {
+        _client.Expect("SET shop:session 1", "+OK");
+        using (var first = DeleteAndStart(_source.Port))
+        {
+            _ = End(first, 0);
+        }
+
+        using (var staging = NodeProcess.Start(_rig.Folder.Sub("staging")))
+        {
+            Assert.Contains("3 keys were put back", _rig.Run(0, _rig.Archive, staging.Port, "--only", "shop:", "--to-time", _time), StringComparison.Ordinal);
+        }
+
+        using var relay = new HoldingRelay(_source.Port, "shop:session");
+        using var second = _rig.Start(_rig.Archive, relay.Port, "--only", "shop:", "--to-time", _time);
+        relay.WhileHeld(() => _client.Expect("DEL shop:session", ":1"));
+        Assert.Contains("0 keys were put back, 2 exist and stay, 0 have expired, 1 stays deleted.\n", End(second, 0), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void UndoingAnOlderAccidentKeepsTheKeysOfANewerOne()
     {
         _client.Expect("MSET shop:both old shop:first old", "+OK");

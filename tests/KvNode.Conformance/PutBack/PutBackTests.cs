@@ -195,7 +195,7 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         Assert.DoesNotContain("too early", plan, StringComparison.Ordinal);
         Assert.Contains("deleted\t0\t\"shop:a\"\ndeleted\t0\t\"shop:b\"\nkept\t0\t\"shop:c\"\nback\t0\t\"shop:d\"\nchanged\t0\t\"shop:e\"\n", plan, StringComparison.Ordinal);
         Assert.Matches("only --replace puts them back: 'shop:a', 'shop:b'\nWARNING: 1 key would be put back, although .* PDEL .*: 'shop:e'\n", plan);
-        Assert.Matches("WARNING: 4 keys would be .*: 'old:a' in database 2", PutBack(0, "--to-time", time, "--dry-run", "--rename", "shop:=old:", "--database", "0=2"));
+        Assert.Matches("'old:a' in database 2.*\n5 keys would be", PutBack(0, "--to-time", time, "--dry-run", "--rename", "shop:=old:", "--database", "0=2"));
         Assert.Contains("2 keys were put back, 1 exists and stays, 0 have expired, 2 stay deleted.", PutBack(ExitCodes.Stale, "--to-time", time), StringComparison.Ordinal);
         client.Expect("MGET shop:a shop:b shop:c shop:d shop:e", "[nil, nil, 'new', '1', '1']");
         _ = PutBack(0, "--to-time", time, "--replace");
@@ -405,9 +405,9 @@ public sealed class PutBackTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         Assert.Contains("partial\t0\t\"shop:added\"\nkept\t0\t\"shop:anew\"\nback\t0\t\"shop:plain\"\nkept\t0\t\"shop:set\"\n", output, StringComparison.Ordinal);
         Assert.Matches("WARNING: 1 key kept without the old content.*: 'shop:added'\n", output);
 
-        // The first run's own writes are no changes by clients.
+        // A copy is meant to have the old value, so it gets no warning.
         output = _rig.Run(0, _rig.Archive, source.Port, "--only", "shop:", "--to-time", time, "--list", "--rename", "shop:=old:");
-        Assert.Contains("back\t0\t\"old:plain\"\nchanged\t0\t\"old:set\"\n", output, StringComparison.Ordinal);
+        Assert.Contains("back\t0\t\"old:plain\"\nback\t0\t\"old:set\"\n", output, StringComparison.Ordinal);
         client.Expect("HKEYS old:added; HKEYS shop:added", "['a'] ['b']");
     }
 

@@ -11,6 +11,9 @@ internal sealed record LaterChanges(string Deletion, IReadOnlyDictionary<(int Da
     /// <summary>Clients have created keys just as the wipe ran. No earlier state has them.</summary>
     public bool LacksNewKeys { get; init; }
 
+    /// <summary>The ids of the shards that have run these writes. Empty: their logs have a gap, or end too early.</summary>
+    public IReadOnlyList<ulong> Clusters { get; init; } = [];
+
     /// <returns>The writes that count if the key is put back now. Null: no client has touched the key.</returns>
     public LaterKey? Of(int database, ReadOnlySpan<byte> key)
     {
@@ -70,8 +73,8 @@ internal readonly record struct LaterKey(Lifetime? Lifetime, LostWrite Lost)
     /// <summary>No wipe has come after that write. So if the key is missing, clients have emptied it.</summary>
     public bool IsUsedUp { get; init; }
 
-    /// <summary>The key gets another name or database, so it is meant to have the old value.</summary>
-    public bool IsOfCopy { get; init; }
+    /// <summary>An earlier run has put the key back with the right TTL, and no wipe has come since. So if it is missing, a client has just deleted it.</summary>
+    public bool IsBack { get; init; }
 
     /// <summary>A write such as HSET or INCR has made the key anew. Without the accident, it would have added to the old value.</summary>
     public bool IsBegunAgain => Lost == LostWrite.Command && ReturnedAtMs == 0 && WrittenAtMs > 0 && Lifetime?.HasEndedBy(WrittenAtMs) != true;

@@ -85,14 +85,15 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
         }
     }
 
-    /// <summary>A key that has come back, and that clients have then emptied, must not come back again. A queue would deliver its jobs twice.</summary>
+    /// <summary>A key that has come back must not come back again. A queue would deliver its jobs twice, and a session would outlive its logout.</summary>
     /// <param name="wipes">The wipes that the restore undoes, of each shard.</param>
-    public void MarkUsedUp(List<WipeSet> wipes)
+    public void MarkReturned(List<WipeSet> wipes)
     {
-        foreach (var (name, later) in _keys.Where(static pair => pair.Value.IsUsedAgain))
+        foreach (var (name, later) in _keys.Where(static pair => pair.Value.IsUsedAgain || pair.Value.OwnRevision != 0))
         {
             var key = Encoding.Latin1.GetBytes(name.Key);
-            _keys[name] = later with { IsUsedUp = !wipes.Exists(ofShard => ofShard.DeletesSince(name.Database, key, later.ReturnedAtMs)) };
+            var isSpared = !wipes.Exists(ofShard => ofShard.DeletesSince(name.Database, key, later.ReturnedAtMs));
+            _keys[name] = later with { IsUsedUp = isSpared && later.IsUsedAgain, IsBack = isSpared && (later.Lifetime is null || later.HasRightTtl) };
         }
     }
 

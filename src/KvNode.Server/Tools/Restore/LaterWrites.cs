@@ -140,8 +140,12 @@ internal sealed class LaterWrites(
             output.WriteLine($"WARNING: {problem}. The report does not name the others");
         }
 
-        _keys.MarkUsedUp([.. _shards.Values.Select(static shard => shard.Wiped)]);
-        return new LaterChanges(RecentWipes.NameOf(first), _keys.All, _keys.KeptWipes) { LacksNewKeys = newKey is not null };
+        _keys.MarkReturned([.. _shards.Values.Select(static shard => shard.Wiped)]);
+        return new LaterChanges(RecentWipes.NameOf(first), _keys.All, _keys.KeptWipes)
+        {
+            LacksNewKeys = newKey is not null,
+            Clusters = CanReadOn ? [.. _shards.Keys.Select(static log => log.Id.Cluster)] : [],
+        };
     }
 
     /// <returns>Null: it is another command.</returns>
