@@ -136,8 +136,8 @@ public sealed class LostReplyTests : IDisposable
         {
             while (heard < published)
             {
-                Assert.Equal(["message", "news", $"{++heard}"], subscriber.Read().Texts());
-                Assert.Equal(["pmessage", "n*", "news", $"{heard}"], subscriber.Read().Texts());
+                Assert.Equal(["message", "news", $"{++heard}"], _far.Read(subscriber).Texts());
+                Assert.Equal(["pmessage", "n*", "news", $"{heard}"], _far.Read(subscriber).Texts());
             }
         }
     }

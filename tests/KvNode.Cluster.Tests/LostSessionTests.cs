@@ -49,16 +49,7 @@ public sealed class LostSessionTests : IDisposable
         Post(reader, "XREAD", "BLOCK", 0, "STREAMS", "events", "$");
         Post(worker, "BRPOP", "jobs", 0);
         _far.WaitUntilBlocked(2);
-        var leader = Owner.WaitForLeader();
-        Assert.False(Ask(leader, "SET", "later", "1").IsError);
-        foreach (var follower in Owner.Nodes.Where(node => node != leader))
-        {
-            _far.WaitUntil(() => Ask(follower, "EXISTS", "later").Text == "1", "the follower lacks the write");
-            Assert.Equal(ExitCodes.Success, follower.Terminate());
-            Owner.Heal();
-            Owner.WaitUntilReachable(follower);
-        }
-
+        var leader = RestartFollowersAfterAWrite();
         if (isLeaderKilled)
         {
             AwaitIdleMarks(leader);
@@ -75,6 +66,20 @@ public sealed class LostSessionTests : IDisposable
         Assert.False(producer.Call("LPUSH", "jobs", "first").IsError);
         Assert.Equal("[['events', [['1-1', ['new', 'entry']]]]]", Next(reader));
         Assert.Equal(["jobs", "first"], worker.Read().Texts());
+    }
+
+    /// <summary>A member keeps no messages from before its start. So only the stopping leader knows that the subscriber has missed none since its last one.</summary>
+    [Fact]
+    public void ASubscriberOfAQuietChannelListensOnThroughARollingRestart()
+    {
+        Start();
+        using var subscriber = _far.Connect();
+        _ = subscriber.Call("SUBSCRIBE", "quiet");
+        Assert.Equal(ExitCodes.Success, RestartFollowersAfterAWrite().Terminate());
+
+        using var publisher = _far.Connect();
+        Assert.False(publisher.Call("PUBLISH", "quiet", "after").IsError);
+        Assert.Equal("['message', 'quiet', 'after']", Next(subscriber));
     }
 
     /// <summary>A slow machine only makes the time between the breaks longer.</summary>
@@ -198,6 +203,22 @@ public sealed class LostSessionTests : IDisposable
         Assert.False(client.Call("HELLO", 3).IsError);
         Assert.Equal("+OK", NextBut(InvalidationOfAll, Post(client, [.. tracking.Split(' ').Select(static word => (RespArgument)word)])));
         return client;
+    }
+
+    /// <returns>The leader.</returns>
+    private ClusterNode RestartFollowersAfterAWrite()
+    {
+        var leader = Owner.WaitForLeader();
+        Assert.False(Ask(leader, "SET", "later", "1").IsError);
+        foreach (var follower in Owner.Nodes.Where(node => node != leader))
+        {
+            _far.WaitUntil(() => Ask(follower, "EXISTS", "later").Text == "1", "the follower lacks the write");
+            Assert.Equal(ExitCodes.Success, follower.Terminate());
+            Owner.Heal();
+            Owner.WaitUntilReachable(follower);
+        }
+
+        return leader;
     }
 
     /// <summary>The first mark may be older than this call. The second is not.</summary>

@@ -35,6 +35,9 @@ internal static class FrontLimits
 
     public const int LeaveMillisecondsMax = 2000;
 
+    /// <summary>Before that, it waits so long at most for the messages that precede its subscribers' last positions.</summary>
+    public const int LeaveMarkMillisecondsMax = 1000;
+
     /// <summary>A longer reply goes to the client in pieces. If its link breaks meanwhile, the connection ends.</summary>
     public const int WholeReplyBytesMax = 64 * KiB;
 

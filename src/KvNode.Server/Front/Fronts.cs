@@ -130,6 +130,8 @@ internal sealed class Fronts : IFronts, IDisposable
     /// <remarks>The caller admits no further link.</remarks>
     public async Task LeaveAsync()
     {
+        // The positions precede the retirement on each link, so a front's answer to that shows that it has them.
+        await Task.WhenAny(_missed.MarkAllAsync(), Task.Delay(FrontLimits.LeaveMarkMillisecondsMax));
         var endMs = Environment.TickCount64 + FrontLimits.LeaveMillisecondsMax;
         foreach (var link in _accepted.Keys)
         {

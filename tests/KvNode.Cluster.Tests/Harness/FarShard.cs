@@ -14,7 +14,7 @@ internal sealed class FarShard(TimeSpan leaderWait) : IDisposable
         Arguments =
         [
             .. ShardedCluster.Options.Arguments, "--balancer-addr", "127.0.0.1:0", ClusterOptions.LeaderWaitFlag, $"{leaderWait.TotalMilliseconds}",
-            ClusterOptions.ElectionTimeoutFlag, $"{ClusterOptions.MediumElectionMs}",
+            ClusterOptions.ElectionTimeoutFlag, $"{ClusterOptions.MediumElectionMs}", "--log-level", "debug",
         ],
     });
 
@@ -32,6 +32,20 @@ internal sealed class FarShard(TimeSpan leaderWait) : IDisposable
         var client = FrontLoad.Connect(Front);
         WaitUntil(() => !client.Call("SET", "warm", "1").IsError, "the front does not reach the shard");
         return client;
+    }
+
+    /// <summary>If the front has closed the connection, the failure shows the logs. These name the reason at the level debug.</summary>
+    public RespValue Read(RespClient client)
+    {
+        try
+        {
+            return client.Read();
+        }
+        catch (EndOfStreamException e)
+        {
+            _sharded.Require(false, e.Message);
+            throw;
+        }
     }
 
     public Link LinkToFront(ClusterNode member) => _sharded.Links[member.Index, Front.Index];

@@ -28,10 +28,16 @@ internal sealed class MissedMessages(SessionServices services)
         var client = (ClientState)cx.Connection;
         _subscribers[client] = true;
         var position = Mark([client]);
-        var pushed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        services.Executor.Channels.AfterMessages(pushed.SetResult);
-        await pushed.Task.WaitAsync(cx.Gone);
+        await WhenPushedAsync().WaitAsync(cx.Gone);
         MarkReply.Write(cx.Reply, position);
+    }
+
+    /// <summary>Gives all subscribers the present position before this member stops. In a rolling restart the next member may have started after their
+    /// last one, and it keeps no messages from before its start.</summary>
+    public Task MarkAllAsync()
+    {
+        _ = Mark(_subscribers.Keys);
+        return WhenPushedAsync();
     }
 
     /// <summary>FRONT.MISSED, after the session has subscribed. It returns the messages for the session's subscriptions, from the given position on.</summary>
@@ -84,6 +90,13 @@ internal sealed class MissedMessages(SessionServices services)
             }
         });
         return position;
+    }
+
+    private Task WhenPushedAsync()
+    {
+        var pushed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        services.Executor.Channels.AfterMessages(pushed.SetResult);
+        return pushed.Task;
     }
 
     private MissedList? List(Subscriptions subscriptions, ulong first)
