@@ -38,7 +38,9 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
         // A time that is far too early has no key at all, and the warning then names the right one.
         var live = past.ReadLaterWrites(_rules.Keys.Has, _chosen.MayContain, databases, startMs);
         RequireKeys(total, unmatched);
-        var later = live is null ? null : live with { Keys = WithoutCopies(live.Keys) };
+
+        // The live table grows as the corrections read on, and they compare it with this one.
+        var later = live is null ? null : live with { Keys = live.Keys.Where(pair => !IsCopy(pair.Key)).ToDictionary() };
         _tally.Begin(total, later);
         var note = past.BeginProgress(order.IsDryRun ? "looking for the keys" : "putting the keys back", total);
         var corrections = later is not null && order is { IsDryRun: false, Replaces: false } ? new LateCorrections(past, later, target, _tally) : null;
@@ -105,9 +107,12 @@ internal sealed class PutBackRun(PutBackOrder order, TextWriter output)
     }
 
     /// <summary>A key that gets another name or database is a copy, which is meant to have the old value.</summary>
-    private Dictionary<(int Database, string Key), LaterKey> WithoutCopies(IReadOnlyDictionary<(int Database, string Key), LaterKey> changed) =>
-        changed.Where(pair => _rules.Databases.GetValueOrDefault(pair.Key.Database, pair.Key.Database) == pair.Key.Database
-            && Encoding.Latin1.GetString(_rules.Keys.NameOf(Encoding.Latin1.GetBytes(pair.Key.Key))) == pair.Key.Key).ToDictionary();
+    /// <param name="source">Its name has one character for each byte.</param>
+    private bool IsCopy((int Database, string Key) source)
+    {
+        var key = Encoding.Latin1.GetBytes(source.Key);
+        return _rules.Databases.GetValueOrDefault(source.Database, source.Database) != source.Database || !_rules.Keys.NameOf(key).SequenceEqual(key);
+    }
 
     /// <returns>The number of chosen keys, their databases, and the first prefix that no key has.</returns>
     private (long Total, HashSet<int> Databases, string? Unmatched) Survey(IPastState past)

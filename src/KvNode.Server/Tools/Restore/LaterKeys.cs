@@ -45,6 +45,14 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
         var isOfTool = mark.IsIn(row, args);
         if (!_keys.TryGetValue(name, out var known))
         {
+            // The tool may put back any number of keys. Its own writes must leave room for those of clients.
+            if (_bytes > bytesMax / 2 && isOfTool && !KeptWipes.Deletes(database, args[keyAt]))
+            {
+                _unlisted ??= (new KeyFilter(), wallMs);
+                _unlisted.Value.Keys.Add(database, args[keyAt]);
+                return;
+            }
+
             if (_unlisted is var (unlisted, sinceMs) && sinceMs < wallMs && unlisted.MayContain(database, args[keyAt]))
             {
                 known = known with { ReturnedAtMs = sinceMs };
@@ -53,14 +61,6 @@ internal sealed class LaterKeys(ReturnMark mark, long bytesMax)
             // The script has found the key, so there is nothing to remember.
             if (row is not WriteCommand && known.ReturnedAtMs > 0)
             {
-                return;
-            }
-
-            // The tool may put back any number of keys. Its own writes must leave room for those of clients.
-            if (_bytes > bytesMax / 2 && isOfTool && !KeptWipes.Deletes(database, args[keyAt]))
-            {
-                _unlisted ??= (new KeyFilter(), wallMs);
-                _unlisted.Value.Keys.Add(database, args[keyAt]);
                 return;
             }
 
