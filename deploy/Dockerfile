@@ -1,6 +1,6 @@
 # The container images of KvNode. "./build.sh release" puts this file and the native program into artifacts/release/image. In that directory:
-#   docker build --tag kvnode:1.6.0 .
-#   docker build --tag kvnode:1.6.0-redis --target redis .
+#   docker build --tag kvnode:1.7.0 .
+#   docker build --tag kvnode:1.7.0-redis --target redis .
 # The image gets the program of its platform. For several platforms, add the other program and its LICENSE with the suffix -amd64 or -arm64.
 
 # With BuildKit, --build-context program=DIRECTORY takes the place of this stage.

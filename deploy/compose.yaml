@@ -8,7 +8,7 @@ x-variables: &variables
   KVNODE_CLUSTER_SECRET: ${CLUSTER_SECRET:?the nodes need a secret that no client knows, such as the output of openssl rand -hex 32}
 
 x-node: &node
-  image: kvnode:1.6.0
+  image: kvnode:1.7.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 1m

@@ -36,9 +36,12 @@ internal static class ClusterLevel
     /// <summary>PERSISTED. The level of release 1.6.0. Below it, release 1.5.0 must be able to read all that a node stores.</summary>
     public const int Seventh = 7;
 
+    /// <summary>PERSISTED. The level of release 1.7.0. Below it, release 1.6.0 must be able to read all that a node stores.</summary>
+    public const int Eighth = 8;
+
     /// <summary>The lowest level at which this program serves: that of the last release. Nodes of a lower level cannot connect, no hold can be
     /// lower, and a cluster of an earlier release rises to it before its first new write. Old log entries still replay at their own level.</summary>
     public const int Minimum = Sixth;
 
-    private const int Newest = Seventh;
+    private const int Newest = Eighth;
 }

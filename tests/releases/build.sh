@@ -11,7 +11,8 @@ case ${1:-} in
     1.3.0) commit=97b9d347 ;;
     1.4.0) commit=9aca81d2 ;;
     1.5.0) commit=ee6c3ee5 ;;
-    *) echo "usage: tests/releases/build.sh 0.1.0|1.0.0|1.1.0|1.2.0|1.3.0|1.4.0|1.5.0" >&2 && exit 64 ;;
+    1.6.0) commit=c688b6dd ;;
+    *) echo "usage: tests/releases/build.sh 0.1.0|1.0.0|1.1.0|1.2.0|1.3.0|1.4.0|1.5.0|1.6.0" >&2 && exit 64 ;;
 esac
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/releases
