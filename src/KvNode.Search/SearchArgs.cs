@@ -65,9 +65,9 @@ internal sealed class SearchArgs(byte[][] words, int at, int level = ClusterLeve
     /// <summary>Refuses an option of a definition in an entry below cluster level 4.</summary>
     public void RequireFourthLevel(string option)
     {
-        if (level < ClusterLevel.Fourth)
+        if (level < Since.SearchOptions)
         {
-            throw SearchException.Lacks($"{option} below cluster level {ClusterLevel.Fourth}");
+            throw SearchException.Lacks($"{option} below cluster level {Since.SearchOptions}");
         }
     }
 

@@ -36,7 +36,7 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Cha
         stream.Add(view.Revision, FeedEntry.Reset);
         (record with { Extent = stream.Save(), Resets = 1 }).Save(view, Name, Prefix);
         _isKeyWritten = true;
-        if (feeds.Level >= ClusterLevel.Fourth)
+        if (feeds.Level >= Since.GuardedFeeds)
         {
             EndedFeeds.Forget(view, Key);
         }
@@ -103,7 +103,7 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Cha
 
     protected override void Take(WriteView view, ReadOnlySpan<KeyChange> changes, bool hasGap)
     {
-        if ((_isKeyWritten || hasGap) && feeds.Level >= ClusterLevel.Fourth && HasForeignValue(view))
+        if ((_isKeyWritten || hasGap) && feeds.Level >= Since.GuardedFeeds && HasForeignValue(view))
         {
             Yield(view);
             return;
@@ -152,7 +152,7 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Cha
 
     private void Remove(WriteView view, StreamId endId)
     {
-        if (feeds.Level >= ClusterLevel.Fourth)
+        if (feeds.Level >= Since.GuardedFeeds)
         {
             EndedFeeds.Add(view, Key, endId);
         }

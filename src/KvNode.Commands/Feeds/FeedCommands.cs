@@ -16,14 +16,14 @@ namespace KvNode.Commands.Feeds;
 /// <summary>Change feeds: streams to which the server writes the changes of a prefix.</summary>
 internal static class FeedCommands
 {
-    private const string Since = "1.2.0";
+    private const string Release = "1.2.0";
 
     public static CommandSpec[] Table { get; } =
     [
         new ContainerCommand("FEED", "stream", "Change feeds: streams to which the server writes the changes of a prefix.")
         {
-            Since = Since,
-            Level = ClusterLevel.Third,
+            Since = Release,
+            Level = Since.Feeds,
             Subcommands =
             [
                 // It runs in a full store too: readers repeat it, and may be those who make room.
@@ -32,7 +32,7 @@ internal static class FeedCommands
                 {
                     Syntax = "key prefix [VALUES] [MAXLEN entries] [MAXBYTES bytes]",
                     Complexity = "O(N) with N being the number of entries that an ended feed has left, or that are trimmed.",
-                    Level = ClusterLevel.Third,
+                    Level = Since.Feeds,
                     KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
                     Reach = new() { NeedsAllKeys = static _ => true, OwnPrefix = PrefixRight.Read },
                     Cost = new() { AppliesSlowly = true },
@@ -42,7 +42,7 @@ internal static class FeedCommands
                 new WriteCommand("FEED|DROP", 3, KeySpec.At(2), CommandFlags.NoScript, "stream", "Ends a feed, and leaves an ordinary stream.", Drop)
                 {
                     Syntax = "key",
-                    Level = ClusterLevel.Third,
+                    Level = Since.Feeds,
                     KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
                     Reach = new() { NeedsAllKeys = static _ => true, OwnPrefix = PrefixRight.Stored },
                     Cost = new() { LeavesItems = true },
@@ -54,7 +54,7 @@ internal static class FeedCommands
                 {
                     Syntax = "key [AFTER name] [COUNT count]",
                     Complexity = "O(N) with N being the number of keys returned.",
-                    Level = ClusterLevel.Third,
+                    Level = Since.Feeds,
                     Cost = new()
                     {
                         LeavesItems = true,
@@ -63,7 +63,7 @@ internal static class FeedCommands
                         Work = static (args, db) => db.IsFeed(args[2]) ? CommandLimits.PromptCostMax + 1 : 0,
                     },
                 },
-                CommandHelp.Row("FEED", "stream", Since, ClusterLevel.Third),
+                CommandHelp.Row("FEED", "stream", Release, Since.Feeds),
             ],
         },
     ];
@@ -105,12 +105,12 @@ internal static class FeedCommands
 
     /// <summary>From level 4 on, an ended feed may be the copy of another cluster's. A restore raises the revision to the same bound.</summary>
     private static long RevisionMax(scoped in WriteContext cx) =>
-        Math.Max(cx.Db.Revision, cx.Level >= ClusterLevel.Fourth ? NewCluster.RevisionBound(cx) : 0);
+        Math.Max(cx.Db.Revision, cx.Level >= Since.GuardedFeeds ? NewCluster.RevisionBound(cx) : 0);
 
     private static void Drop(ref WriteContext cx)
     {
         var feed = cx.State.Feature<FeedsFeature>().Find(cx.Db.Database, cx.Args[2]);
-        if (feed is not null && cx.Level >= ClusterLevel.Seventh && !ReadableKeys.Of(cx).ContainsPrefix(feed.Prefix))
+        if (feed is not null && cx.Level >= Since.Namespaces && !ReadableKeys.Of(cx).ContainsPrefix(feed.Prefix))
         {
             ReadableKeys.DenyKey(cx, feed.Prefix, "NOPERM No permissions to access the keys that this feed follows"u8);
             return;

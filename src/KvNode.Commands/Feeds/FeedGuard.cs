@@ -43,7 +43,7 @@ internal sealed class FeedGuard(Feed[] feeds) : IWriteGuard
     }
 
     /// <summary>The source of REPLICAOF has acknowledged its writes already, so the feed yields to them.</summary>
-    private static bool Applies(scoped in WriteContext cx) => cx.Level >= ClusterLevel.Fourth && !cx.State.IsReplaying;
+    private static bool Applies(scoped in WriteContext cx) => cx.Level >= Since.GuardedFeeds && !cx.State.IsReplaying;
 
     private static KeySet KeysOf(Feed[] feeds)
     {

@@ -30,7 +30,7 @@ internal static class DumpCommands
             ReplyBytes = StoredStrings.LengthOf,
         },
         RestoreRow("RESTORE", CommandFlags.None, "generic", "Makes a key from what DUMP returned, here or at a Redis.", "2.6.0", ClusterLevel.First),
-        RestoreRow("RESTORE-ASKING", CommandFlags.Asking, "server", "The RESTORE that MIGRATE sends from a node of a Redis Cluster.", "3.0.0", ClusterLevel.Second),
+        RestoreRow("RESTORE-ASKING", CommandFlags.Asking, "server", "The RESTORE that MIGRATE sends from a node of a Redis Cluster.", "3.0.0", Since.Shards),
     ];
 
     private static WriteCommand RestoreRow(string name, CommandFlags flags, string group, string summary, string since, int level) =>
@@ -72,7 +72,7 @@ internal static class DumpCommands
 
         // The encoding and the checksum take about a nanosecond for each byte.
         cx.Db.Meter.Compute(payload.Length / WorkMeter.StepPrice);
-        if ((!hasPayload || cx.Level >= ClusterLevel.Second) && ValueDump.RefusalOf(cx.Db, cx.Args[1], info.Kind) is { } refusal)
+        if ((!hasPayload || cx.Level >= Since.Redis88Payloads) && ValueDump.RefusalOf(cx.Db, cx.Args[1], info.Kind) is { } refusal)
         {
             cx.Reply.Error(Encoding.ASCII.GetBytes(refusal));
             return;
@@ -164,7 +164,7 @@ internal static class DumpCommands
 
     /// <summary>Names the type of a refused payload if entries of this level lack it. Below level 3 they lack those of all modules.</summary>
     private static string? ForeignTypeOf(ReadOnlySpan<byte> value, int level) =>
-        level < ClusterLevel.Second || value is not [RdbTypes.Module or RdbTypes.Array, ..] ? null
+        level < Since.Redis88Payloads || value is not [RdbTypes.Module or RdbTypes.Array, ..] ? null
         : DataType.EncodingAt(value[0], level) is not { } known ? RdbNames.OfValue(value)
         : known.Fits(value) ? null : known.NameOf(value);
 

@@ -199,7 +199,7 @@ internal static class KeyCommands
             throw new LongWalkException("a count looks many keys up");
         }
 
-        var hasHidden = cx.Level >= ClusterLevel.Fourth && HiddenKeys.MayBeIn(view) && cx.State.Features.Any(feature => feature.KeepsHiddenKeys(view));
+        var hasHidden = cx.Level >= Since.ScriptsReadAsClients && HiddenKeys.MayBeIn(view) && cx.State.Features.Any(feature => feature.KeepsHiddenKeys(view));
         cx.Reply.Integer(hasHidden ? HiddenKeys.CountOthers(view) : view.Count);
     }
 

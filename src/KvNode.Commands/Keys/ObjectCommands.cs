@@ -85,7 +85,7 @@ internal static class ObjectCommands
         if (TryFind(ref cx, out _, out var kind))
         {
             var encoding = DataType.Of(kind).Encoding(cx.Db, cx.Args[2]);
-            cx.Reply.Bulk(cx.Level < ClusterLevel.Second ? FirstEncodings.Of(kind, encoding) : encoding);
+            cx.Reply.Bulk(cx.Level < Since.Redis74Replies ? FirstEncodings.Of(kind, encoding) : encoding);
         }
     }
 
@@ -108,7 +108,7 @@ internal static class ObjectCommands
             var steps = Math.Ceiling(Math.Sqrt(2.0 * Math.Max(0, count - 1) / FrequencyLogFactor));
             cx.Reply.Integer(count == 0 ? 0 : Math.Min(FrequencyOfNewKey + (long)steps, byte.MaxValue));
         }
-        else if (stats is null && cx.Level >= ClusterLevel.Second && HasLfuPolicy(cx.Db))
+        else if (stats is null && cx.Level >= Since.Redis74Replies && HasLfuPolicy(cx.Db))
         {
             cx.Reply.Error("ERR OBJECT FREQ is not allowed from script, because each node counts for itself"u8);
         }

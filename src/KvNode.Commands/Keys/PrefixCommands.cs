@@ -18,7 +18,7 @@ internal static class PrefixCommands
     {
         Syntax = "[prefix] [COUNT count]",
         Since = "1.6.0",
-        Level = ClusterLevel.Seventh,
+        Level = Since.Namespaces,
         Complexity = "O(N) for up to 10,000 keys. Beyond that it samples, and takes about the same time for any number.",
         Tips = ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
 

@@ -20,7 +20,7 @@ internal static class RevisionCommands
         {
             Syntax = "revision",
             Since = "1.6.0",
-            Level = ClusterLevel.Seventh,
+            Level = Since.RaiseRevision,
             HiddenFlags = CommandFlags.Write,
             Acl = AclCategories.Dangerous,
             Event = KeyEvent.None,

@@ -36,7 +36,7 @@ internal sealed class ProjectionSet : IFeature, IKeyIndex
         {
             Syntax = "name",
             HiddenFlags = CommandFlags.Write,
-            Level = ClusterLevel.Third,
+            Level = Since.Feeds,
         },
     ];
 

@@ -121,7 +121,7 @@ internal static class FunctionCommands
     /// <summary>Plain replicas get what the command changes.</summary>
     private static WriteHandler Replicated(WriteHandler change) => (ref cx) =>
     {
-        if (cx.Level >= ClusterLevel.Second)
+        if (cx.Level >= Since.ReplicatedFunctions)
         {
             using var paused = cx.Db.Meter.Pause();
             cx.State.Sink?.WatchFunctions(cx.Db);
@@ -205,9 +205,9 @@ internal static class FunctionCommands
         var settings = ofCluster.ForScripts with
         {
             StepsMax = WorkBudget.StepsOf(ofCluster, CommandUser.BudgetMsOf(cx)),
-            FollowsRedis70 = cx.Level < ClusterLevel.Second,
-            HasFullPrices = cx.Level >= ClusterLevel.Third,
-            LacksJsonArrayMarks = cx.Level < ClusterLevel.Fourth,
+            FollowsRedis70 = cx.Level < Since.Redis74Replies,
+            HasFullPrices = cx.Level >= Since.FullPrices,
+            LacksJsonArrayMarks = cx.Level < Since.JsonArrayMarks,
         };
         settings = cx.State.EntryMemory.Limit(settings);
         return cx.ScriptBudget?.Writes.Limit(settings) ?? settings;

@@ -49,7 +49,7 @@ internal static class FunctionStore
         }
 
         sha1 = Convert.ToHexStringLower(stored[..ScriptStore.NameBytes]);
-        level = stored[ScriptStore.NameBytes] is ClusterLevel.Second or ClusterLevel.Fourth or ClusterLevel.Fifth ? stored[ScriptStore.NameBytes] : ClusterLevel.First;
+        level = stored[ScriptStore.NameBytes] is Since.Redis74Replies or Since.JsonArrayMarks or Since.RedisVersionSetting ? stored[ScriptStore.NameBytes] : ClusterLevel.First;
         library = Encoding.Latin1.GetString(stored[(ScriptStore.NameBytes + (level == ClusterLevel.First ? 0 : 1))..]);
         return true;
     }
@@ -58,9 +58,9 @@ internal static class FunctionStore
     public static int LevelOf(FunctionLibrary library) => library switch
     {
         { FollowsRedis70: true } => ClusterLevel.First,
-        { LacksJsonArrayMarks: true } => ClusterLevel.Second,
-        { ReportsRedis8: true } => ClusterLevel.Fifth,
-        _ => ClusterLevel.Fourth,
+        { LacksJsonArrayMarks: true } => Since.Redis74Replies,
+        { ReportsRedis8: true } => Since.RedisVersionSetting,
+        _ => Since.JsonArrayMarks,
     };
 
     /// <summary>The flags of a function; none if there is no such function.</summary>

@@ -130,7 +130,7 @@ internal static class ScriptCommands
         {
             Syntax = "sha1",
             Since = "8.0.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
             HiddenFlags = CommandFlags.ReadOnly,
             Routing = new() { Crossing = Crossing.ScriptLookup },
         },

@@ -90,7 +90,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         (HasRead, HasWritten) = (false, false);
         var rights = user.Rights;
         (_user, _restricted) = (user, rights.IsUnrestrictedAt(level) ? null : rights);
-        _reply.FollowsRedis70 = level < ClusterLevel.Second;
+        _reply.FollowsRedis70 = level < Since.Redis74Replies;
         _channels = channels;
         _view = view;
         _writes = writes;
@@ -117,7 +117,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
     public long LastCallSteps { get; private set; }
 
-    private bool CountsSubscribers => _level >= ClusterLevel.Fourth;
+    private bool CountsSubscribers => _level >= Since.ScriptsReadAsClients;
 
     public ReadOnlySpan<byte> Call(ScriptCommand command, int protocol)
     {
@@ -134,7 +134,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         var began = Watch.BeginCall(spec!);
         if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default, _level))
         {
-            if (_level < ClusterLevel.Second)
+            if (_level < Since.WorkBudget)
             {
                 RunByEstimate(spec!, args);
             }
@@ -202,14 +202,14 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     /// <summary>Why a script may not run this command; empty when it may.</summary>
     private ReadOnlySpan<byte> Refusal(scoped ref CommandArgs args, out CommandSpec? spec)
     {
-        var isFirstLevel = _level < ClusterLevel.Second;
+        var isFirstLevel = _level < Since.Redis74Replies;
         if (!TryFind(ref args, out spec))
         {
             var reason = isFirstLevel ? null : MissingFamilies.Explain(args[0], _level);
             return Encoding.ASCII.GetBytes("ERR Unknown Redis command called from script" + (reason is null ? "" : $", {reason}"));
         }
 
-        if (_level >= ClusterLevel.Seventh && Renames?.RefusalOfTwin(args) is { } disabled)
+        if (_level >= Since.DisabledTwins && Renames?.RefusalOfTwin(args) is { } disabled)
         {
             return disabled;
         }
@@ -221,7 +221,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
         if (spec.Flags.HasFlag(CommandFlags.NoScript) || spec is not (ReadCommand or WriteCommand or ChunkedCommand or { RunInScript: not null })
             || (isFirstLevel && FirstCommands.IsForbidden(spec)) || (spec is LocalCommand && spec.Flags.HasFlag(CommandFlags.PubSub) && !CountsSubscribers)
-            || (_level < ClusterLevel.Fourth && spec.Name == "RANDOMKEY"))
+            || (_level < Since.ScriptsReadAsClients && spec.Name == "RANDOMKEY"))
         {
             return "ERR This Redis command is not allowed from script"u8;
         }

@@ -111,9 +111,9 @@ internal sealed class ScriptRunner : IFeature
         {
             StepsMax = CommandLimits.ScriptSteps.Max,
             BytesMax = CommandLimits.ScriptMemoryBytes.Max,
-            FollowsRedis70 = level < ClusterLevel.Second,
-            LacksJsonArrayMarks = level < ClusterLevel.Fourth,
-            ReportsRedis8 = level == ClusterLevel.Fifth,
+            FollowsRedis70 = level < Since.Redis74Replies,
+            LacksJsonArrayMarks = level < Since.JsonArrayMarks,
+            ReportsRedis8 = level == Since.RedisVersionSetting,
         };
         var library = Load(source, ref budget, out _);
         Invariant.Check(library is not null, "a library that was stored can be loaded");
@@ -254,15 +254,15 @@ internal sealed class ScriptRunner : IFeature
 
     private static ScriptSettings SettingsOf(ClusterSettings ofCluster, User user, MemoryBound memory, ScriptUse? used, int level, int seed)
     {
-        var isFirstLevel = level < ClusterLevel.Second;
+        var isFirstLevel = level < Since.Redis74Replies;
         var settings = memory.Limit(ofCluster.ForScripts with
         {
             StepsMax = WorkBudget.StepsOf(ofCluster, user.Rights.WorkBudgetMs),
             HasUnguardedMath = isFirstLevel,
             FindsGarbage = !isFirstLevel,
             FollowsRedis70 = isFirstLevel,
-            LacksJsonArrayMarks = level < ClusterLevel.Fourth,
-            HasFullPrices = level >= ClusterLevel.Third,
+            LacksJsonArrayMarks = level < Since.JsonArrayMarks,
+            HasFullPrices = level >= Since.FullPrices,
             RandomSeed = seed,
         });
         return used is null ? settings : used.Limit(settings);
@@ -299,16 +299,16 @@ internal sealed class ScriptRunner : IFeature
     private static bool IsVoidInShard(ScriptHost host, ScriptUse? used, int level, bool isLogged, ref ScriptOutcome outcome)
     {
         used?.Slot ??= host.Slots.Slot;
-        var hasGoneOn = level >= ClusterLevel.Seventh && outcome.End == ScriptEnd.Returned && host.HasWritten;
+        var hasGoneOn = level >= Since.CaughtShardRefusals && outcome.End == ScriptEnd.Returned && host.HasWritten;
         var mustWait = host.Slots.HasMetHandOver || (hasGoneOn && host.Slots.HasMetUnsettledSlot);
-        if (level >= ClusterLevel.Third && mustWait && (isLogged || used is null))
+        if (level >= Since.ShardRefusals && mustWait && (isLogged || used is null))
         {
             used?.HasMetHandOver = true;
             outcome = outcome with { Reply = ShardCheck.HandingOverReply };
             return true;
         }
 
-        if (level >= ClusterLevel.Third && (hasGoneOn ? host.Slots.AllShardsRefusal : host.Slots.FirstRefusal) is { } refusal && host.HasWritten)
+        if (level >= Since.ShardRefusals && (hasGoneOn ? host.Slots.AllShardsRefusal : host.Slots.FirstRefusal) is { } refusal && host.HasWritten)
         {
             outcome = outcome.End == ScriptEnd.Returned ? outcome with { Reply = [(byte)'-', .. refusal, .. "\r\n"u8] } : outcome;
             return true;

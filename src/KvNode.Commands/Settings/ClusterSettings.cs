@@ -52,7 +52,7 @@ internal sealed record ClusterSettings
         ClusterSetting.Number(
             "work-budget", CommandLimits.WorkBudgetMs,
             "Work that one write, script or transaction may do, in about the milliseconds that Redis takes for it. Each also allows 224 KiB of memory.",
-            static settings => settings.WorkBudgetMs, static (settings, value) => settings with { WorkBudgetMs = value }) with { Level = ClusterLevel.Second },
+            static settings => settings.WorkBudgetMs, static (settings, value) => settings with { WorkBudgetMs = value }) with { Level = Since.WorkBudget },
         ClusterSetting.Number(
             "script-steps", CommandLimits.ScriptSteps, "Steps that one script may take. About 100 million take a second.",
             static settings => settings.ScriptSteps, static (settings, value) => settings with { ScriptSteps = value }),
@@ -64,12 +64,12 @@ internal sealed record ClusterSettings
             "In a shard, `strict` gives a function or a script with a shebang [one slot](shards.md#scripts), as Redis does. "
             + "`loose` allows all slots of the shard, and so does `unset`, with a warning. The first `CLUSTER MEET` turns `unset` into `strict`.",
             static settings => ScriptSlotWords[(int)settings.ScriptSlots],
-            static (settings, value) => settings with { ScriptSlots = (ScriptSlotRule)Array.IndexOf(ScriptSlotWords, value) }) with { Level = ClusterLevel.Third },
+            static (settings, value) => settings with { ScriptSlots = (ScriptSlotRule)Array.IndexOf(ScriptSlotWords, value) }) with { Level = Since.ShardRefusals },
         ClusterSetting.Number(
             DatabasesName, StoreLimits.Databases, StoreLimits.DatabasesMax,
             "The number of [databases](commands.md#types-and-databases), 16 to 16,384. It never shrinks. As in Redis, `CONFIG SET` cannot change it.",
             static settings => settings.Databases,
-            static (settings, value) => settings with { Databases = Math.Max(settings.Databases, (int)value) }) with { Level = ClusterLevel.Fourth, IsImmutable = true },
+            static (settings, value) => settings with { Databases = Math.Max(settings.Databases, (int)value) }) with { Level = Since.ManyDatabases, IsImmutable = true },
         ClusterSetting.Memory(
             "maxmemory", 0, long.MaxValue, "Bytes that the live keys and values may take; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",
             static settings => settings.MaxMemoryBytes, static (settings, value) => settings with { MaxMemoryBytes = value }),
@@ -88,22 +88,22 @@ internal sealed record ClusterSettings
         ClusterSetting.Number(
             "commandlog-execution-slower-than", -1, long.MaxValue, "Valkey's name of `slowlog-log-slower-than`.",
             static settings => settings.SlowLogMicroseconds,
-            static (settings, value) => settings with { SlowLogMicroseconds = value }) with { Level = ClusterLevel.Second, IsAlias = true },
+            static (settings, value) => settings with { SlowLogMicroseconds = value }) with { Level = Since.Diagnostics, IsAlias = true },
         ClusterSetting.Number(
             "commandlog-slow-execution-max-len", 0, long.MaxValue, "Valkey's name of `slowlog-max-len`.",
-            static settings => settings.SlowLogLength, static (settings, value) => settings with { SlowLogLength = value }) with { Level = ClusterLevel.Second, IsAlias = true },
+            static settings => settings.SlowLogLength, static (settings, value) => settings with { SlowLogLength = value }) with { Level = Since.Diagnostics, IsAlias = true },
         ClusterSetting.Number(
             "commandlog-request-larger-than", -1, long.MaxValue, "Bytes of a command from which `COMMANDLOG` shows it as `large-request`; -1 is never.",
-            static settings => settings.LargeRequestBytes, static (settings, value) => settings with { LargeRequestBytes = value }) with { Level = ClusterLevel.Second },
+            static settings => settings.LargeRequestBytes, static (settings, value) => settings with { LargeRequestBytes = value }) with { Level = Since.Diagnostics },
         ClusterSetting.Number(
             "commandlog-large-request-max-len", 0, long.MaxValue, "Large requests that `COMMANDLOG` remembers on each node.",
-            static settings => settings.LargeRequestsLength, static (settings, value) => settings with { LargeRequestsLength = value }) with { Level = ClusterLevel.Second },
+            static settings => settings.LargeRequestsLength, static (settings, value) => settings with { LargeRequestsLength = value }) with { Level = Since.Diagnostics },
         ClusterSetting.Number(
             "commandlog-reply-larger-than", -1, long.MaxValue, "Bytes of a reply from which `COMMANDLOG` shows its command as `large-reply`; -1 is never.",
-            static settings => settings.LargeReplyBytes, static (settings, value) => settings with { LargeReplyBytes = value }) with { Level = ClusterLevel.Second },
+            static settings => settings.LargeReplyBytes, static (settings, value) => settings with { LargeReplyBytes = value }) with { Level = Since.Diagnostics },
         ClusterSetting.Number(
             "commandlog-large-reply-max-len", 0, long.MaxValue, "Large replies that `COMMANDLOG` remembers on each node.",
-            static settings => settings.LargeRepliesLength, static (settings, value) => settings with { LargeRepliesLength = value }) with { Level = ClusterLevel.Second },
+            static settings => settings.LargeRepliesLength, static (settings, value) => settings with { LargeRepliesLength = value }) with { Level = Since.Diagnostics },
         ClusterSetting.Number(
             "latency-monitor-threshold", 0, long.MaxValue, "Milliseconds that an event takes before `LATENCY` records it; 0 is never.",
             static settings => settings.LatencyMilliseconds, static (settings, value) => settings with { LatencyMilliseconds = value }),
@@ -112,14 +112,14 @@ internal sealed record ClusterSettings
             "latency-tracking-info-percentiles", "The percentiles that `INFO latencystats` shows.",
             static settings => settings.LatencyPercentiles,
             static (settings, text) => Percentiles.Parse(text) is var (percents, problem) && percents is not null
-                ? (settings with { LatencyPercentiles = percents }, "") : (null, problem)) { Level = ClusterLevel.Second },
+                ? (settings with { LatencyPercentiles = percents }, "") : (null, problem)) { Level = Since.Diagnostics },
         ClusterSetting.Number(
             "acllog-max-len", 0, long.MaxValue, "Entries that `ACL LOG` keeps on each node. It never keeps more than 10,000.",
-            static settings => settings.AccessLogLength, static (settings, value) => settings with { AccessLogLength = value }) with { Level = ClusterLevel.Second },
+            static settings => settings.AccessLogLength, static (settings, value) => settings with { AccessLogLength = value }) with { Level = Since.Diagnostics },
         ClusterSetting.Number(
             "tracking-table-max-keys", 0, long.MaxValue,
             "Keys that each node remembers for `CLIENT TRACKING`; with 0 only its memory limits them. Clients must forget the oldest key beyond it.",
-            static settings => settings.TrackedKeysMax, static (settings, value) => settings with { TrackedKeysMax = value }) with { Level = ClusterLevel.Second },
+            static settings => settings.TrackedKeysMax, static (settings, value) => settings with { TrackedKeysMax = value }) with { Level = Since.Diagnostics },
         ClusterSetting.Memory(
             "repl-backlog-size", 1, long.MaxValue,
             "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some and for an hour after. "
@@ -127,7 +127,7 @@ internal sealed record ClusterSettings
             static settings => settings.ReplicaBacklogBytes, static (settings, value) => settings with { ReplicaBacklogBytes = value }),
         ClusterSetting.Memory(
             "slot-move-rate", 0, long.MaxValue, "Bytes a second that this shard sends when it moves slots, also in a running move; 0 is no limit.",
-            static settings => settings.SlotMoveRate, static (settings, value) => settings with { SlotMoveRate = value }) with { Level = ClusterLevel.Second },
+            static settings => settings.SlotMoveRate, static (settings, value) => settings with { SlotMoveRate = value }) with { Level = Since.Shards },
         new(
             "loose-keys", "Prefixes such as `cache:*`, whose writes the balancer port may [split over shards](../shards.md#loose-keys).",
             static settings => settings.LooseKeys.Text,
@@ -135,7 +135,7 @@ internal sealed record ClusterSettings
                 ? (settings with { LooseKeys = prefixes }, "")
                 : (null, PrefixList.Problem))
         {
-            Level = ClusterLevel.Sixth,
+            Level = Since.Front,
         },
         new(
             SpreadKeysName, "Prefixes such as `session:*`, whose keys are [spread over shards](../shards.md#spread-keys). All other keys stay on the anchor shard.",
@@ -144,12 +144,12 @@ internal sealed record ClusterSettings
                 ? (settings with { SpreadKeys = prefixes.Canonical() }, "")
                 : (null, PrefixList.Problem))
         {
-            Level = ClusterLevel.Sixth,
+            Level = Since.Front,
         },
         ClusterSetting.YesOrNo(
             "spread-leaders", "Whether this shard's leadership moves to a member on a host with fewer leaders.",
             static settings => settings.SpreadsLeaders ? "yes" : "no",
-            static (settings, value) => settings with { SpreadsLeaders = value == "yes" }) with { Level = ClusterLevel.Third },
+            static (settings, value) => settings with { SpreadsLeaders = value == "yes" }) with { Level = Since.LeaderControl },
         ClusterSetting.OfFlag(
             "timeout", CommandLimits.IdleSeconds, "Seconds after which an idle client is closed; 0 is never. Until it is set, `--timeout` decides.",
             static settings => settings.IdleSeconds, static (settings, value) => settings with { IdleSeconds = value }),
@@ -168,20 +168,20 @@ internal sealed record ClusterSettings
             "With `used`, `XINFO` has the fields of Redis 7.4, and those of `IDMP` and `XNACK` where they were used. "
             + "`all` is the form of Redis 8.8, and `oldest` that of Redis 7.0.",
             static settings => XInfoWords[(int)settings.XInfoFields],
-            static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
+            static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = Since.ClientSettings },
         ClusterSetting.Word(
             "redis-version", ["7.4", "8.8"],
             "The Redis that the cluster [answers as](../clients.md#answer-as-redis-8), in `INFO`, `HELLO` and scripts. With `8.8`, `xinfo-fields used` acts as `all`.",
             static settings => settings.AnswersAsRedis8 ? "8.8" : "7.4",
-            static (settings, value) => settings with { AnswersAsRedis8 = value == "8.8" }) with { Level = ClusterLevel.Fifth },
+            static (settings, value) => settings with { AnswersAsRedis8 = value == "8.8" }) with { Level = Since.RedisVersionSetting },
         ClusterSetting.Word(
             CollectionOrderName, ["redis", "bytes"],
             "The [order](commands.md#order-of-members) in which small hashes, sets and sorted sets list their members: as in Redis, or by their bytes.",
             static settings => settings.HasRedisOrder ? "redis" : "bytes",
-            static (settings, value) => settings with { HasRedisOrder = value == "redis" }) with { Level = ClusterLevel.Fourth },
+            static (settings, value) => settings with { HasRedisOrder = value == "redis" }) with { Level = Since.CollectionOrder },
         ClusterSetting.Word(
             "search-default-language", SearchLanguages, "The [language](search.md#languages) of a new search index whose `FT.CREATE` names none.",
-            static settings => settings.SearchLanguage, static (settings, value) => settings with { SearchLanguage = value }) with { Level = ClusterLevel.Fourth },
+            static settings => settings.SearchLanguage, static (settings, value) => settings with { SearchLanguage = value }) with { Level = Since.SearchOptions },
         .. ModuleSettings.Rows,
         new ClusterSetting(
             "requirepass", "Password of the user `default`; without one, protected mode serves only local clients. Only its hash is kept.",
@@ -189,17 +189,17 @@ internal sealed record ClusterSettings
         ClusterSetting.Word(
             "acl-pubsub-default", ["allchannels", "resetchannels"], "The channels that a new user or selector has, and a user after the rule `reset`.",
             static settings => settings.GrantsAllChannels ? "allchannels" : "resetchannels",
-            static (settings, value) => settings with { GrantsAllChannels = value == "allchannels" }) with { Level = ClusterLevel.Third },
+            static (settings, value) => settings with { GrantsAllChannels = value == "allchannels" }) with { Level = Since.ClientSettings },
         ClusterSetting.Word(
             "acl-strict-keyspace", ["auto", "yes", "no"],
             "Whether a user can [neither list nor flush the keys of others](users.md#the-keys-of-others). `auto` means `yes` in a cluster that has a namespace.",
-            static settings => settings.StrictKeyspace, static (settings, value) => settings with { StrictKeyspace = value }) with { Level = ClusterLevel.Seventh },
+            static settings => settings.StrictKeyspace, static (settings, value) => settings with { StrictKeyspace = value }) with { Level = Since.Namespaces },
         new ClusterSetting(
             CommandRenames.Name, "Commands and their [new names](#renamed-commands). `CONFIG` neither shows nor changes them.",
             static settings => settings.Renames?.Text ?? "",
             static (settings, text) => CommandRenames.TryParse(text, out var renames) ? (settings with { Renames = renames }, "") : (null, "argument couldn't be parsed"))
         {
-            Level = ClusterLevel.Third,
+            Level = Since.ClientSettings,
             IsImmutable = true,
             IsHidden = true,
         },
@@ -212,13 +212,13 @@ internal sealed record ClusterSettings
         ClusterSetting.YesOrNo(
             "tls-replication", "Whether the cluster replicates from a Redis over TLS.",
             static settings => settings.FollowsByTls ? "yes" : "no",
-            static (settings, value) => settings with { FollowsByTls = value == "yes" }) with { Level = ClusterLevel.Second },
+            static (settings, value) => settings with { FollowsByTls = value == "yes" }) with { Level = Since.SourceOptions },
         new ClusterSetting(
             "replicaof-tls",
             "Files for that link, which each node needs: `cacert=FILE&cert=FILE&key=FILE&sni=NAME`, or some of them. By default those of the node's `--tls` flags.",
             static settings => settings.ForeignTls,
             static (settings, text) => text.Length <= CommandLimits.SettingTextMax && TlsOptions.TryParse(text, out _)
-                ? (settings with { ForeignTls = text }, "") : (null, "argument must be like cacert=FILE&cert=FILE&key=FILE&sni=NAME")) { Level = ClusterLevel.Second },
+                ? (settings with { ForeignTls = text }, "") : (null, "argument must be like cacert=FILE&cert=FILE&key=FILE&sni=NAME")) { Level = Since.SourceOptions },
         ClusterSetting.YesOrNo(
             "replicaof-skip-unknown", "Whether the cluster leaves out what it cannot store when it follows another Redis, and counts it in `master_skipped`; or does not follow.",
             static settings => settings.SkipsUnknown ? "yes" : "no", static (settings, value) => settings with { SkipsUnknown = value == "yes" }),

@@ -41,7 +41,7 @@ internal sealed class NamespaceSet
         return new ClusterSetting(
             Namespace.SettingPrefix + name, "", settings => settings.Namespaces.Find(name)?.Text ?? "", (settings, text) => Change(settings, name, text))
         {
-            Level = ClusterLevel.Seventh,
+            Level = Since.Namespaces,
         };
     }
 

@@ -103,9 +103,9 @@ internal sealed record SyncPair(string Source, string Target)
     /// <returns>The first problem; null: there is none.</returns>
     private static string? ProblemOfAddresses(string text, int level) => PairsIn(text)
         .SelectMany(words => TryParse(WordsOf(words), out var pair, level) is null ? (string[])[pair.Source, pair.Target] : [])
-        .Select(address => level >= ClusterLevel.Third ? ServerAddress.ProblemOf(address)
+        .Select(address => level >= Since.CheckedAddresses ? ServerAddress.ProblemOf(address)
             : ServerAddress.Parse(address) is null || ServerAddress.HasFirstForm(address) ? null
-            : $"an address with /0 or valkey:// needs cluster level {ClusterLevel.Third}")
+            : $"an address with /0 or valkey:// needs cluster level {Since.CheckedAddresses}")
         .FirstOrDefault(static problem => problem is not null);
 
     /// <returns>Null when the words are sound; otherwise what is wrong.</returns>
@@ -149,8 +149,8 @@ internal sealed record SyncPair(string Source, string Target)
             "--rename" when parts.Length == 2 => this with { Renames = [.. Renames, (parts[0], parts[1])] },
             "--database" when numbers is [>= 0, >= 0] && Databases.All(pair => pair.Source != numbers[0]) => this with { Databases = [.. Databases, (numbers[0], numbers[1])] },
             "--flush" => this with { Flushes = true },
-            "--delete-extra" when level >= ClusterLevel.Fourth => this with { DeletesExtra = true },
-            "--keep-extra" when level >= ClusterLevel.Fourth => this with { KeepsExtra = true },
+            "--delete-extra" when level >= Since.ExtraKeysOfSyncPairs => this with { DeletesExtra = true },
+            "--keep-extra" when level >= Since.ExtraKeysOfSyncPairs => this with { KeepsExtra = true },
             "--skip-unknown" => this with { SkipsUnknown = true },
             "--scan" => this with { Scans = true },
             "--once" => this with { IsOnce = true },

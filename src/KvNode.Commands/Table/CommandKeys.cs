@@ -65,7 +65,7 @@ internal ref struct LinkedKeyWalk
 
     public LinkedKeyWalk(CommandSpec spec, CommandArgs args, int level)
     {
-        if (level >= ClusterLevel.Sixth && spec.Reach.LinkedKeys is { } list)
+        if (level >= Since.RightsToUnnamedKeys && spec.Reach.LinkedKeys is { } list)
         {
             _list = list;
             _args = args;

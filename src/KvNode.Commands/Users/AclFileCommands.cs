@@ -22,7 +22,7 @@ internal static class AclFileCommands
             Syntax = "caller username rules [username rules ...]",
             HiddenFlags = CommandFlags.Write,
             Cost = new() { AppliesSlowly = true },
-            Level = ClusterLevel.Second,
+            Level = Since.CheckedAclChanges,
             IsSecret = static (_, at) => at > 1,
         },
     ];

@@ -64,7 +64,7 @@ internal sealed class CommandSet
         }
 
         // Release 1.1.0 judged the entries of level 1 by its own commands too.
-        var known = CommandBits.UpToLevel(Math.Max(entryLevel, ClusterLevel.Second));
+        var known = CommandBits.UpToLevel(Math.Max(entryLevel, Since.CheckedAclChanges));
         return _allowed.CountShared(known) == known.Count;
     }
 

@@ -13,7 +13,7 @@ internal static class CommandUser
     /// <returns>Null: no rights apply, because a node has given the command, or its entry is below cluster level 6.</returns>
     public static Caller? Of(in WriteContext cx)
     {
-        if (cx.Level < ClusterLevel.Sixth)
+        if (cx.Level < Since.RightsToUnnamedKeys)
         {
             return null;
         }

@@ -42,7 +42,7 @@ internal sealed record LineRecord(LineSource Source, ulong Digest, ulong[] Grant
             Syntax = "key record [key record ...]",
             HiddenFlags = CommandFlags.Write,
             Cost = new() { AppliesSlowly = true },
-            Level = ClusterLevel.Seventh,
+            Level = Since.LineRecords,
             IsSecret = static (_, at) => at % 2 == 0 && at > 0,
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,

@@ -25,7 +25,7 @@ internal sealed class ReadableKeys
 
     private bool IsListing { get; init; }
 
-    public static ReadableKeys Of(in ReadContext cx) => cx.Level < ClusterLevel.Sixth ? All : Of(cx.State, UserOf(cx), cx.Args, cx.Db.Database);
+    public static ReadableKeys Of(in ReadContext cx) => cx.Level < Since.RightsToUnnamedKeys ? All : Of(cx.State, UserOf(cx), cx.Args, cx.Db.Database);
 
     public static ReadableKeys Of(in WriteContext cx) => CommandUser.Of(cx) is { } user ? Of(cx.State, user, cx.Args, cx.Db.Database) : All;
 

@@ -11,7 +11,7 @@ internal static class Refusals
     public static void Write(RespWriter reply, Denial denial, CommandSpec command, string user) => reply.Error(
         Encoding.Latin1.GetBytes("NOPERM " + (reply.FollowsRedis70 ? NamelessRefusals.Reason(denial, command) : Reason(denial, command, user))));
 
-    public static ReadOnlySpan<byte> InScript(Denial denial, CommandSpec command, string user, int level) => level < ClusterLevel.Second
+    public static ReadOnlySpan<byte> InScript(Denial denial, CommandSpec command, string user, int level) => level < Since.Redis74Replies
         ? NamelessRefusals.InScript(denial)
         : Encoding.Latin1.GetBytes("ERR ACL failure in script: " + Reason(denial, command, user));
 

@@ -44,13 +44,13 @@ internal static class RunAsCommands
             Cost = new() { Work = CommandCost.OfScript },
             Budget = BudgetRule.Always,
             Space = SpaceUse.Delegates,
-            Level = ClusterLevel.Sixth,
+            Level = Since.Front,
         },
         new ReadCommand("ONESLOT_RO", -2, KeySpec.None, CommandFlags.NoScript, "server",
             "Runs a script that only reads, and may reach only the slot of its declared keys.", RunInOneSlot)
         {
             Syntax = "command [arg [arg ...]]",
-            Level = ClusterLevel.Sixth,
+            Level = Since.Front,
         },
         new ReadCommand("AS_RO", -3, KeySpec.None, CommandFlags.NoScript, "server",
             "Runs a script that only reads with the rights of a user.", Run)
@@ -146,7 +146,7 @@ internal static class RunAsCommands
 
     private static void RunWithoutSpace(ref WriteContext cx)
     {
-        if (cx.Level >= ClusterLevel.Seventh && FullNamespaces.AreNamedBy(cx.Args))
+        if (cx.Level >= Since.Namespaces && FullNamespaces.AreNamedBy(cx.Args))
         {
             RunBesideFullNamespaces(ref cx);
             return;

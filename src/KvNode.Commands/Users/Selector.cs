@@ -92,7 +92,7 @@ internal sealed class Selector(bool isStrict, int level)
                 return Commands.Apply("+@all");
             case "nocommands":
                 return Commands.Apply("-@all");
-            case "alldbs" when level >= ClusterLevel.Second:
+            case "alldbs" when level >= Since.CheckedAclChanges:
                 Databases = DatabaseSet.All;
                 return null;
             case "resetdbs":

@@ -16,12 +16,12 @@ internal static class UnnamedKeys
         }
 
         var right = command.Reach.Right;
-        if (level >= ClusterLevel.Sixth && (right == UnnamedRight.ReadFound || (right == UnnamedRight.ReadAll && selector.ReadsAllKeys)))
+        if (level >= Since.RightsToUnnamedKeys && (right == UnnamedRight.ReadFound || (right == UnnamedRight.ReadAll && selector.ReadsAllKeys)))
         {
             return true;
         }
 
-        return level >= ClusterLevel.Seventh && HasOwnPrefix(selector, command, args);
+        return level >= Since.Namespaces && HasOwnPrefix(selector, command, args);
     }
 
     /// <summary>For a command that Redis allows to every user, although it shows or removes the keys of others. Only <c>acl-strict-keyspace</c> asks.</summary>

@@ -171,7 +171,7 @@ internal sealed class UserDirectory : IFeature
 
         _hasChanged = false;
         Volatile.Write(ref _revision, view.Revision);
-        if (level >= ClusterLevel.Fourth)
+        if (level >= Since.ChecksAtLogPosition)
         {
             using var system = new SystemDatabase(view);
             view.SetString(KeyOfRevision, []);
@@ -239,7 +239,7 @@ internal sealed class UserDirectory : IFeature
     public string? TryChange(WriteView view, ReadOnlySpan<byte> name, IEnumerable<string> rules, int level = ClusterLevel.First)
     {
         var user = Find(view, name);
-        var grantsAllChannels = level >= ClusterLevel.Third && ClusterSettings.In(view).GrantsAllChannels;
+        var grantsAllChannels = level >= Since.ClientSettings && ClusterSettings.In(view).GrantsAllChannels;
         var rights = UserRights.From(user?.Rights.Rules ?? (grantsAllChannels ? ["allchannels"] : []), level);
         rights.GrantsAllChannels = grantsAllChannels;
         foreach (var rule in rules)
@@ -317,7 +317,7 @@ internal sealed class UserDirectory : IFeature
             return null;
         }
 
-        return level >= ClusterLevel.Second && rule.Trim('(', ')').Split(' ').Any(UserRights.IsOfDatabases) ? RuleProblem.Databases : RuleProblem.Syntax;
+        return level >= Since.CheckedAclChanges && rule.Trim('(', ')').Split(' ').Any(UserRights.IsOfDatabases) ? RuleProblem.Databases : RuleProblem.Syntax;
     }
 
     /// <summary>A setting that decides about rights counts as a change of the users that it concerns. So a command that a lagging node has admitted is

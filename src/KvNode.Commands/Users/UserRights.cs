@@ -132,7 +132,7 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     public static int LevelOf(string rule)
     {
         var words = rule is ['(', .. var inner, ')'] ? inner.Split(' ') : [rule];
-        return Array.Exists(words, static word => IsOfDatabases(word) || IsLimit(word)) ? ClusterLevel.Seventh : ClusterLevel.First;
+        return Array.Exists(words, static word => IsOfDatabases(word) || IsLimit(word)) ? Since.Namespaces : ClusterLevel.First;
     }
 
     public static bool IsOfDatabases(string rule) =>
@@ -147,7 +147,7 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
         foreach (var word in words)
         {
             // At level 1 a second parenthesis drops the words of a selector that is still open.
-            if (word is ['(', .., not ')'] or "(" && (selector is null || level < ClusterLevel.Second))
+            if (word is ['(', .., not ')'] or "(" && (selector is null || level < Since.CheckedAclChanges))
             {
                 selector = [];
             }

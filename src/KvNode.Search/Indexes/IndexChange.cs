@@ -59,7 +59,7 @@ internal sealed class IndexChange
             Syntax = "prefixes command argument [argument ...]",
             HiddenFlags = CommandFlags.Write,
             Cost = new() { AppliesSlowly = true },
-            Level = ClusterLevel.Third,
+            Level = Since.Search,
             SpaceOfCall = static args => IndexCommands.DropsOnlyIndex(args.From(2)) ? SpaceUse.Frees : SpaceUse.Adds,
         },
     ];
@@ -142,7 +142,7 @@ internal sealed class IndexChange
         }
 
         var schema = new Schema(words, _level);
-        if (_level >= ClusterLevel.Fourth && !schema.NamesLanguage)
+        if (_level >= Since.SearchOptions && !schema.NamesLanguage)
         {
             schema = WithDefaultLanguage(schema);
         }

@@ -32,7 +32,7 @@ internal static class IndexCommands
         {
             Syntax = syntax,
             Complexity = arity < 0 ? "O(N) where N is the number of documents that are indexed or deleted." : "O(1)",
-            Level = ClusterLevel.Third,
+            Level = Since.Search,
             Routing = new() { Crossing = Crossing.Anchor },
             Acl = AclCategories.Search | AclCategories.Write | acl,
             Reach = new() { DryRun = (in cx, user, args) => DryRun(cx, user, [name.ToBytes(), .. args.CopyFrom(1)]) },

@@ -28,12 +28,12 @@ internal static class QueryCommands
         Row("FT.AGGREGATE", -3, "name query [step [step ...]] [WITHCURSOR [COUNT rows] [MAXIDLE milliseconds]]", "Groups, sorts and transforms the matches of a query.", Aggregate),
         Row("FT.HYBRID", -7, "name <SEARCH> query [SCORER scorer] <VSIM> field vector [option [option ...]] [COMBINE <RRF | LINEAR> count [word [word ...]]] "
             + "[step [step ...]] [PARAMS count name value [name value ...]] [TIMEOUT milliseconds]", "Ranks documents by both a text query and a vector.",
-            static (ref cx, index, args) => new HybridRequest(index, args).Answer(cx.Reply), ClusterLevel.Fourth),
+            static (ref cx, index, args) => new HybridRequest(index, args).Answer(cx.Reply), Since.SearchOptions),
         Row("FT.TAGVALS", 3, "name field", "Returns the distinct tags of a field.", ListTags),
         Row("FT.INFO", 2, "name", "Returns the definition and the counters of an index.", static (ref cx, index, _) => IndexReport.WriteInfo(cx.Reply, index)),
         new ReadCommand("FT._LIST", 1, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, "Returns the names of all indexes.", List)
         {
-            Level = ClusterLevel.Third,
+            Level = Since.Search,
             Reach = new() { HasFirstDatabase = true },
             Routing = new() { Crossing = Crossing.Anchor },
         },
@@ -42,7 +42,7 @@ internal static class QueryCommands
         {
             Syntax = "<READ | DEL> name cursor [COUNT rows]",
             Complexity = "O(N) where N is the number of rows returned.",
-            Level = ClusterLevel.Third,
+            Level = Since.Search,
             Acl = AclCategories.Search | AclCategories.Read,
             Reach = new() { DryRun = DryRunCursor },
             Relay = new(CursorCall.IsElsewhere, CursorCall.RelayAsync),
@@ -52,7 +52,7 @@ internal static class QueryCommands
         },
     ];
 
-    private static ReadCommand Row(string name, int arity, string syntax, string summary, IndexRead run, int level = ClusterLevel.Third) =>
+    private static ReadCommand Row(string name, int arity, string syntax, string summary, IndexRead run, int level = Since.Search) =>
         new(name, arity, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, summary, (ref ReadContext cx) => Read(ref cx, run))
         {
             Syntax = syntax,

@@ -36,10 +36,10 @@ internal sealed class SearchFeature : IFeature
     public JsonDifference Difference { get; } = new();
 
     /// <summary>The present entry indexes only the fields that it changes. Below cluster level 4 the charge for all fields decides outcomes.</summary>
-    public bool KeepsFields => _state.EntryLevel >= ClusterLevel.Fourth;
+    public bool KeepsFields => _state.EntryLevel >= Since.CheapRewrites;
 
     /// <summary>The present entry stores the positions of words, and blocks of postings.</summary>
-    public bool HasTextRecords => _state.EntryLevel >= ClusterLevel.Fifth;
+    public bool HasTextRecords => _state.EntryLevel >= Since.TextPositions;
 
     public Cursors Cursors { get; } = new();
 

@@ -176,10 +176,10 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var header = EntryHeader.Read(payload);
         (State.EntryTimeMs, State.EntryLevel, State.EntryMemory) = (stamp.TimeMs, stamp.Level, new MemoryBound(stamp.Memory.MiB));
-        view.UsesSecondLevelForms = stamp.Level >= ClusterLevel.Second;
-        view.UsesFourthLevelForms = stamp.Level >= ClusterLevel.Fourth;
-        view.UsesFifthLevelForms = stamp.Level >= ClusterLevel.Fifth;
-        view.UsesSeventhLevelForms = stamp.Level >= ClusterLevel.Seventh;
+        view.UsesSecondLevelForms = stamp.Level >= Since.InlineItemsAndChunks;
+        view.UsesFourthLevelForms = stamp.Level >= Since.CompressedValues;
+        view.UsesFifthLevelForms = stamp.Level >= Since.ExpiryChecksums;
+        view.UsesSeventhLevelForms = stamp.Level >= Since.ListBlocks;
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);
@@ -412,7 +412,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             // Nothing is executed, and no revision is taken.
         }
-        else if (State.Space.IsLimited || (level >= ClusterLevel.Second && command.Budget.AppliesTo(args)))
+        else if (State.Space.IsLimited || (level >= Since.WorkBudget && command.Budget.AppliesTo(args)))
         {
             WriteWithinBudget(command, args, view, replies, level);
         }
@@ -514,7 +514,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var replyAt = reply.Length;
         reply.BeginWrite();
         var messages = Channels.Mark();
-        (view.IsWriting, reply.FollowsRedis70) = (true, level < ClusterLevel.Second);
+        (view.IsWriting, reply.FollowsRedis70) = (true, level < Since.Redis74Replies);
         Stats.HotKeys?.BeginCall();
         Load += RunAndMeasure(command, ref cx);
         State.Journal?.Add(view, command, args, reply, replyAt);

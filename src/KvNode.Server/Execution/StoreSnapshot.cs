@@ -63,10 +63,10 @@ internal sealed class StoreRestore(StoreInstall install, Action installed) : ISn
             Index = meta.Position.Index,
             Term = meta.Position.Term,
             EngineState = meta.EngineState,
-            UsesSecondLevelForms = meta.Level >= ClusterLevel.Second,
-            UsesFourthLevelForms = meta.Level >= ClusterLevel.Fourth,
-            UsesFifthLevelForms = meta.Level >= ClusterLevel.Fifth,
-            UsesSeventhLevelForms = meta.Level >= ClusterLevel.Seventh,
+            UsesSecondLevelForms = meta.Level >= Since.InlineItemsAndChunks,
+            UsesFourthLevelForms = meta.Level >= Since.CompressedValues,
+            UsesFifthLevelForms = meta.Level >= Since.ExpiryChecksums,
+            UsesSeventhLevelForms = meta.Level >= Since.ListBlocks,
         };
         return new StoreRestore(StoreInstall.Begin(store, manifest), installed);
     }

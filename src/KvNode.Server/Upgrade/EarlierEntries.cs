@@ -12,7 +12,7 @@ namespace KvNode.Server.Upgrade;
 internal static class EarlierEntries
 {
     // A program of a lower level cannot apply the translated entries, so it may not join.
-    private const byte MemberLevel = ClusterLevel.Second;
+    private const byte MemberLevel = Since.TranslatedEntries;
 
     private const byte EarlierVersion = 1;
     private const byte Version = 2;

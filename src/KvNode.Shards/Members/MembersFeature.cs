@@ -54,7 +54,7 @@ internal sealed class MembersFeature : IFeature, IShardService, IDisposable
         {
             Syntax = syntax,
             HiddenFlags = CommandFlags.Write,
-            Level = KvNode.Commands.ClusterLevel.Third,
+            Level = KvNode.Commands.Since.ShardAdministration,
             Cost = new() { AppliesSlowly = true },
         };
 }

@@ -17,14 +17,14 @@ internal static class MigrationCommands
         MembershipCommands.Row(
             "MIGRATESLOTS", -4, "slotsrange argument [argument ...]",
             "Moves slots with their keys to other shards. It takes groups of the form SLOTSRANGE first last [first last ...] NODE node-id.", OrdersOf,
-            since: "9.0.0", ClusterLevel.Second),
+            since: "9.0.0", Since.Shards),
         MembershipCommands.Row(
             "CANCELSLOTMIGRATIONS", 2, "", "Ends this shard's moves, unless their target has taken the slots.", static _ => [ShardWords.Of(MoveWords.Cancel)],
-            since: "9.0.0", ClusterLevel.Second),
+            since: "9.0.0", Since.Shards),
         new AsyncCommand("CLUSTER|GETSLOTMIGRATIONS", 2, KeySpec.None, MembershipCommands.Admin, "cluster", "Lists this shard's moves, the newest first.", ListAsync)
         {
             Since = "9.0.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Shards,
         },
     ];
 

@@ -39,7 +39,7 @@ internal static class MoveLogCommands
         {
             Syntax = syntax,
             HiddenFlags = CommandFlags.Write,
-            Level = ClusterLevel.Second,
+            Level = Since.Shards,
             Cost = new() { AppliesSlowly = true },
             Event = KeyEvent.None,
 
@@ -136,7 +136,7 @@ internal static class MoveLogCommands
             cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
         }
 
-        if (cx.Level >= ClusterLevel.Third)
+        if (cx.Level >= Since.ExpiryClaims)
         {
             // A node that has started during the move joins in at any step.
             cx.Channels.Events.ClaimsExpiry ??= cx.State.Moves.Expiry.Claims;

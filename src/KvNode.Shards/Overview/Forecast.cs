@@ -21,7 +21,7 @@ internal static class Forecast
     {
         Complexity = "O(N) where N is the number of members, and of series with labels.",
         Tips = ["nondeterministic_output"],
-        Level = ClusterLevel.Sixth,
+        Level = Since.Front,
         Routing = new() { CatchesUp = static _ => true },
     };
 

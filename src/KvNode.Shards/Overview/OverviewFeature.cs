@@ -34,7 +34,7 @@ internal sealed class OverviewFeature : IFeature, IShardService
             Complexity = "O(N) where N is the number of members.",
             Acl = AclCategories.Dangerous,
             Tips = ["nondeterministic_output"],
-            Level = ClusterLevel.Third,
+            Level = Since.ShardAdministration,
         },
         Forecast.Row,
     ];

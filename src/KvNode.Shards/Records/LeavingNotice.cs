@@ -19,7 +19,7 @@ internal sealed record LeavingNotice(ulong Shard, ShardExit Step, long UntilMs)
     {
         Syntax = "seconds [CLOSE]",
         Since = "3.0.0",
-        Level = ClusterLevel.Seventh,
+        Level = Since.LeavingNotice,
     };
 
     public bool AppliesTo(ShardMap map) => map.Own is { Slots.IsEmpty: true } own && own.Id == Shard && Environment.TickCount64 < UntilMs;

@@ -35,7 +35,7 @@ internal sealed class MessageRelay(IFeatureHost host)
         Name, -3, KeySpec.None, CommandFlags.PubSub | CommandFlags.NoScript, "pubsub", "Sends the messages of another shard to the subscribers of this one.", Publish)
     {
         Syntax = "channel message [channel message ...]",
-        Level = ClusterLevel.Second,
+        Level = Since.Shards,
     };
 
     /// <summary>Messages that another shard has confirmed.</summary>

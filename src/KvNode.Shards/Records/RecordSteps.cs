@@ -36,7 +36,7 @@ internal static class RecordSteps
     public static ulong[] Decode(ReadOnlySpan<byte> shards) =>
         Array.ConvertAll(TextOf(shards).Split(' ', StringSplitOptions.RemoveEmptyEntries), static shard => ShardWords.NumberOf(ShardWords.Of(shard)));
 
-    public static WriteCommand Row(string name, int arity, string syntax, string summary, Step step, int level = ClusterLevel.Second) =>
+    public static WriteCommand Row(string name, int arity, string syntax, string summary, Step step, int level = Since.Shards) =>
         new(name, arity, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "cluster", summary, (ref WriteContext cx) =>
         {
             if (cx.State.Records.Run(step, ref cx) is { } refusal)
@@ -60,7 +60,7 @@ internal static class RecordSteps
     {
         cx.State.Records.ChooseRelay(ShardWords.NumberOf(cx.Args[2]), cx.Channels);
         var draft = RecordAt(ref cx, 1);
-        if (cx.Level >= ClusterLevel.Third && map is { Own: { IsSuspended: true } own, Original: null } && own.Cluster != draft.Cluster)
+        if (cx.Level >= Since.SuspendedShards && map is { Own: { IsSuspended: true } own, Original: null } && own.Cluster != draft.Cluster)
         {
             map = map with { Original = own };
         }

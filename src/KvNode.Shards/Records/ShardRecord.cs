@@ -128,7 +128,7 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
 
     /// <summary>The record as an entry of this level stores it.</summary>
     public ShardRecord AtLevel(int level) =>
-        level >= ClusterLevel.Third || !HasAnnounced ? this : this with { Members = Array.ConvertAll(Members, static member => member with { Announced = "" }) };
+        level >= Since.ShardAdministration || !HasAnnounced ? this : this with { Members = Array.ConvertAll(Members, static member => member with { Announced = "" }) };
 
     /// <summary>Two clusters that were restored from one archive can have the same life. Neither replaces the other.</summary>
     /// <remarks>A copy of the same version lacks the announced addresses if it has passed a shard below level 3.</remarks>

@@ -68,7 +68,7 @@ internal static class SharedState
     {
         var items = CommandReader.Parse(shared).CopyFrom(0).Chunk(ItemWords).ToLookup(static item => Encoding.ASCII.GetString(item[0]), StringComparer.Ordinal);
         cx.State.Users.Replace(cx.Db, [.. items[User].Select(static item => (Encoding.Latin1.GetString(item[1]), item[2]))]);
-        foreach (var item in cx.Level >= ClusterLevel.Seventh ? items[Line] : [])
+        foreach (var item in cx.Level >= Since.LineRecords ? items[Line] : [])
         {
             LineRecord.Adopt(cx.Db, Encoding.Latin1.GetString(item[1]), LineRecord.Decode(item[2]));
         }

@@ -15,10 +15,10 @@ internal static class SuspensionCommands
         {
             Syntax = "",
             Since = "3.0.0",
-            Level = ClusterLevel.Third,
+            Level = Since.SuspendedShards,
         },
         MembershipCommands.Row("DETACH", 2, "", "Makes a restored shard that is still suspended a cluster of its own, with its keys.",
-            static _ => [ShardWords.Of("DETACH")], level: ClusterLevel.Third),
+            static _ => [ShardWords.Of("DETACH")], level: Since.SuspendedShards),
     ];
 
     public static ShardCommand[] Table { get; } =

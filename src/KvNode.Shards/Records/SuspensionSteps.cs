@@ -17,10 +17,10 @@ internal static class SuspensionSteps
 
     public static CommandSpec[] Table { get; } =
     [
-        RecordSteps.Row(Hold, 2, "address", "Notes that the original of a restored shard runs. An empty address ends the hold.", PutOnHold, ClusterLevel.Third),
-        RecordSteps.Row(Return, 3, "shard new-id", "Suspends a shard that the others have forgotten, and gives it a new id.", ComeBack, ClusterLevel.Third),
-        RecordSteps.Row(Yield, 2, "slots", "Lets a restored shard give up slots that another restored one has.", GiveUp, ClusterLevel.Third),
-        RecordSteps.Row(Detach, 1, "", "Makes a restored shard a cluster of its own. It serves all slots once its hidden keys are deleted.", GoAlone, ClusterLevel.Third),
+        RecordSteps.Row(Hold, 2, "address", "Notes that the original of a restored shard runs. An empty address ends the hold.", PutOnHold, Since.SuspendedShards),
+        RecordSteps.Row(Return, 3, "shard new-id", "Suspends a shard that the others have forgotten, and gives it a new id.", ComeBack, Since.SuspendedShards),
+        RecordSteps.Row(Yield, 2, "slots", "Lets a restored shard give up slots that another restored one has.", GiveUp, Since.SuspendedShards),
+        RecordSteps.Row(Detach, 1, "", "Makes a restored shard a cluster of its own. It serves all slots once its hidden keys are deleted.", GoAlone, Since.SuspendedShards),
     ];
 
     /// <inheritdoc cref="IRestoredShard.FirstWrites"/>

@@ -65,7 +65,7 @@ internal static class SlotBatchCommands
         }
 
         var (chosen, slotKeys) = Choose(cx.Db, moving.Database, cx.Args);
-        if (cx.State.HasFeeds && cx.Level >= ClusterLevel.Fourth && Ascii.EqualsIgnoreCase(cx.Args[KindAt], "SLOTS"u8))
+        if (cx.State.HasFeeds && cx.Level >= Since.GuardedFeeds && Ascii.EqualsIgnoreCase(cx.Args[KindAt], "SLOTS"u8))
         {
             EndFeeds(cx, moving.Database, chosen);
         }
@@ -229,7 +229,7 @@ internal static class SlotBatchCommands
 
     private static void NoteCopies(in WriteContext cx, in MovingKeys moving)
     {
-        if (cx.Level >= ClusterLevel.Fourth)
+        if (cx.Level >= Since.CodisCopies)
         {
             var keys = new List<byte[]>();
             moving.Find(keys);

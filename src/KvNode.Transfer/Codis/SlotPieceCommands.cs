@@ -142,7 +142,7 @@ internal static class SlotPieceCommands
             return "key is too long"u8;
         }
 
-        if (cx.Args.Count > KeyAt && cx.Level >= ClusterLevel.Fourth && cx.State is { HasFeeds: true, IsReplaying: false } && cx.Db.IsFeed(cx.Args[KeyAt]))
+        if (cx.Args.Count > KeyAt && cx.Level >= Since.GuardedFeeds && cx.State is { HasFeeds: true, IsReplaying: false } && cx.Db.IsFeed(cx.Args[KeyAt]))
         {
             return "the key is the stream of a feed"u8;
         }

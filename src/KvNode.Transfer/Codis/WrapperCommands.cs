@@ -106,7 +106,7 @@ internal static class WrapperCommands
             return reply.Refuse(Encoding.UTF8.GetBytes($"ERR invalid command specified ({MoveAddress.NameOf(args[0].ToArray())})"));
         }
 
-        if (level >= ClusterLevel.Seventh && renames?.RefusalOfTwin(args) is { } disabled)
+        if (level >= Since.DisabledTwins && renames?.RefusalOfTwin(args) is { } disabled)
         {
             Answer(reply, IsWrong);
             return reply.Refuse(disabled);
@@ -129,7 +129,7 @@ internal static class WrapperCommands
     private static bool IsHere(KeyspaceView view, ReadOnlySpan<byte> key, bool mayWrite, int level, RespWriter reply)
     {
         var exists = view.Exists(key);
-        var fearsCopy = exists && mayWrite && level >= ClusterLevel.Fourth;
+        var fearsCopy = exists && mayWrite && level >= Since.CodisCopies;
         bool isMoving;
         using (var moving = new MovingKeys(view))
         {

@@ -74,14 +74,14 @@ internal static class SourceCommands
     {
         var host = cx.Args[2];
         var isAgain = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[4], "AGAIN"u8);
-        var isChange = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[4], "XX"u8) && cx.Level >= ClusterLevel.Second;
+        var isChange = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[4], "XX"u8) && cx.Level >= Since.SourceOptions;
         if (cx.Args.Count > 4 && !isAgain && !isChange)
         {
             cx.Reply.Error(RespError.Syntax);
         }
         else if (SlotTable.In(cx.Db) is not null)
         {
-            cx.Reply.Error(cx.Level < ClusterLevel.Third ? "ERR a shard cannot follow another Redis; kvnode sync writes to a Redis Cluster"u8
+            cx.Reply.Error(cx.Level < Since.ShardRefusals ? "ERR a shard cannot follow another Redis; kvnode sync writes to a Redis Cluster"u8
                 : "ERR REPLICAOF not allowed in cluster mode. A shard cannot follow another Redis; kvnode sync writes to a Redis Cluster"u8);
         }
         else if (isChange && cx.State.Source.Current is null)
@@ -92,7 +92,7 @@ internal static class SourceCommands
         {
             cx.Reply.Error("ERR Invalid master port"u8);
         }
-        else if (host.IsEmpty || host.Length > HostBytesMax || host.ContainsAnyInRange((byte)0, (byte)' ') || (cx.Level >= ClusterLevel.Third && IsUrl(host)))
+        else if (host.IsEmpty || host.Length > HostBytesMax || host.ContainsAnyInRange((byte)0, (byte)' ') || (cx.Level >= Since.CheckedAddresses && IsUrl(host)))
         {
             cx.Reply.Error("ERR Invalid master host"u8);
         }
@@ -141,7 +141,7 @@ internal static class SourceCommands
     /// <summary>From level 5 on, the last of six words is the number of a <see cref="ValuePiece"/>.</summary>
     private static void Load(ref WriteContext cx)
     {
-        var piece = cx.Level >= ClusterLevel.Fifth && cx.Args.Count == 6 && int.TryParse(cx.Args[5], out var number) ? (ValuePiece)number : ValuePiece.None;
+        var piece = cx.Level >= Since.StreamsInPieces && cx.Args.Count == 6 && int.TryParse(cx.Args[5], out var number) ? (ValuePiece)number : ValuePiece.None;
         var isFirst = cx.Args.Count == 4 || (piece != ValuePiece.None && cx.Args[4].SequenceEqual("FIRST"u8));
 
         // Clients see the keys when all are there.

@@ -52,7 +52,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     /// <summary>The level of the entry whose changes are written, if all nodes must write the same bytes; null: only this node writes them.</summary>
     public Func<int>? Level { get; init; }
 
-    public bool TakesStandIns => Level is null || Level() >= ClusterLevel.Third;
+    public bool TakesStandIns => Level is null || Level() >= Since.ExactReplicas;
 
     public long StringBytesMax { get; init; } = CommandLimits.ValueBytes.Default;
 

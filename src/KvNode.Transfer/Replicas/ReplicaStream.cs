@@ -173,7 +173,7 @@ internal sealed class ReplicaStream : IChangeSink
 
     private void NoteSlots(SlotTable? table)
     {
-        if (_state.EntryLevel >= ClusterLevel.Third && SlotNote.Of(table) is var note && note != SlotNote.Of(_table))
+        if (_state.EntryLevel >= Since.ExactReplicas && SlotNote.Of(table) is var note && note != SlotNote.Of(_table))
         {
             Write(note.Encode());
             _isChanged = true;

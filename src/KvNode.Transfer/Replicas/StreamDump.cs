@@ -28,7 +28,7 @@ internal static class StreamDump
     {
         Syntax = "name [name ...]",
         Complexity = "O(N) where N is the size of the values.",
-        Level = ClusterLevel.Third,
+        Level = Since.ExactReplicas,
         Reach = new() { NeedsAllKeys = static _ => true },
         Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
     };

@@ -79,7 +79,7 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
         }
 
         // Its answers about keys could be of another database. A node that replays its log shows an old level only for a while.
-        if (NumberOf(info.Field("raft_cluster_level")) is < ClusterLevel.Fourth and var level)
+        if (NumberOf(info.Field("raft_cluster_level")) is < Since.ManyDatabases and var level)
         {
             throw new IOException($"the source is a KvNode at cluster level {level}: upgrade it, and end its hold");
         }

@@ -110,7 +110,7 @@ internal sealed class SubscriberCounts : IFeature
             Syntax = syntax,
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,
-            Level = ClusterLevel.Fourth,
+            Level = Since.ScriptsReadAsClients,
         };
 
     /// <summary>A member repeats a report until it has applied it, so a report may come twice, or late.</summary>

@@ -21,7 +21,7 @@ internal readonly struct UndoPoint
     {
         _view = view;
         Budget = (state.Budget ??= WorkBudget.In(view, default)).LoweredTo(userMs) with { Memory = state.EntryMemory };
-        _writes = view.BeginBudget(Budget.WorkMax, Budget.BytesMax, sparesRemovals: level >= ClusterLevel.Third, sparesRewrites: level >= ClusterLevel.Fourth);
+        _writes = view.BeginBudget(Budget.WorkMax, Budget.BytesMax, sparesRemovals: level >= Since.CheapRemovals, sparesRewrites: level >= Since.CheapRewrites);
         _features = new FeatureMark(state, channels);
     }
 

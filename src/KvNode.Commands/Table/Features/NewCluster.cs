@@ -20,7 +20,7 @@ internal sealed class NewCluster : IFeature
             Syntax = "RESTORED | RECOVERED unix-time-milliseconds",
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,
-            Level = ClusterLevel.Second,
+            Level = Since.Maintenance,
         },
     ];
 

@@ -39,8 +39,8 @@ internal static class MissingFamilies
     /// <summary>The cluster level that has brought most commands of a family.</summary>
     private static int LevelOf(string family) => family switch
     {
-        "JSON" or "search" => ClusterLevel.Third,
-        "Bloom filters" or "time series" => ClusterLevel.Fifth,
+        "JSON" or "search" => Since.Search,
+        "Bloom filters" or "time series" => Since.BloomsAndTimeSeries,
         _ => int.MaxValue,
     };
 }

@@ -10,12 +10,12 @@ internal static class ShortNames
     public const int BytesMax = 65_536;
 
     /// <summary>The longest name that an entry of this level may store.</summary>
-    public static int BytesMaxAt(int level) => level < ClusterLevel.Second ? BytesMax : StoreLimits.MemberBytesMax;
+    public static int BytesMaxAt(int level) => level < Since.LongNamesAndStrings ? BytesMax : StoreLimits.MemberBytesMax;
 
     /// <summary>False after the error: the command names a member or a field that this level does not store.</summary>
     /// <param name="args">They have passed <see cref="CommandTable.Fits"/>.</param>
     public static bool Fit(CommandSpec spec, CommandArgs args, int level, RespWriter reply) =>
-        level >= ClusterLevel.Second || args.Raw.Length <= BytesMax || spec.Name switch
+        level >= Since.LongNamesAndStrings || args.Raw.Length <= BytesMax || spec.Name switch
         {
             "HSET" or "HMSET" => EachFits(args, args.Count - 2, first: 2, step: 2, "field"u8, reply),
             "HSETNX" or "HINCRBY" or "HINCRBYFLOAT" => EachFits(args, args.Count - 1, first: 2, step: 1, "field"u8, reply),
@@ -31,7 +31,7 @@ internal static class ShortNames
 
     /// <summary>False: at this level a pattern of SORT finds nothing for the element, because both together are too long.</summary>
     public static bool MayFind(ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, int level) =>
-        level >= ClusterLevel.Second || pattern.Length + element.Length <= BytesMax;
+        level >= Since.LongNamesAndStrings || pattern.Length + element.Length <= BytesMax;
 
     /// <summary>Looks from the end on, because options stand before the members.</summary>
     private static bool EachFits(CommandArgs args, int last, int first, int step, ReadOnlySpan<byte> noun, RespWriter reply)

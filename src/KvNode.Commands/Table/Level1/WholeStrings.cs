@@ -9,5 +9,5 @@ internal static class WholeStrings
     /// <param name="args">They have passed <see cref="CommandTable.Fits"/>.</param>
     /// <param name="valueBytesMax">The same as there.</param>
     public static bool Fit(CommandSpec spec, CommandArgs args, int level, RespWriter reply, int valueBytesMax) =>
-        level >= ClusterLevel.Second || spec.Cost.LengthAfter is not { } lengthAfter || lengthAfter(args) <= valueBytesMax || reply.Refuse(RespError.StringTooLong);
+        level >= Since.LongNamesAndStrings || spec.Cost.LengthAfter is not { } lengthAfter || lengthAfter(args) <= valueBytesMax || reply.Refuse(RespError.StringTooLong);
 }

@@ -116,7 +116,7 @@ internal struct ShardCheck
     public void Add(CommandSpec spec, CommandArgs args, SpreadRule rule, int database, int level)
     {
         var scope = new KeyScope(rule, database);
-        _isUnsupportedFirst = level < ClusterLevel.Third;
+        _isUnsupportedFirst = level < Since.ShardRefusals;
         _keys.Add(spec, args, scope);
         Unsupported ??= spec.ShardRefusal?.Invoke(args, scope);
         if (rule.HasAnchor)
@@ -127,7 +127,7 @@ internal struct ShardCheck
         }
 
         ReachesUnnamedKeys |= spec.Reach.HasUnnamedKeys;
-        if ((database != 0 && (spec.HasKeys || spec.Reach.HasUnnamedKeys)) || (level < ClusterLevel.Third && spec.Reach.LeavesDatabase?.Invoke(args) == true))
+        if ((database != 0 && (spec.HasKeys || spec.Reach.HasUnnamedKeys)) || (level < Since.ShardRefusals && spec.Reach.LeavesDatabase?.Invoke(args) == true))
         {
             Unsupported ??= "ERR A shard has database 0 only";
         }

@@ -110,12 +110,12 @@ internal readonly record struct RdbRules(int Level)
     public bool Overwrites { get; init; }
 
     /// <summary>See <see cref="ListPack.TryRead"/>.</summary>
-    public bool TakesShortLengths => Level >= ClusterLevel.Second;
+    public bool TakesShortLengths => Level >= Since.Redis88Payloads;
 
     public RdbVersion NewestVersion => Level switch
     {
-        >= ClusterLevel.Fourth => RdbVersion.Newest,
-        >= ClusterLevel.Second => RdbVersion.Redis88,
+        >= Since.RdbVersion15 => RdbVersion.Newest,
+        >= Since.Redis88Payloads => RdbVersion.Redis88,
         _ => RdbVersion.Redis86,
     };
 

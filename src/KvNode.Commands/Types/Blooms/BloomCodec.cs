@@ -25,7 +25,7 @@ internal sealed class BloomCodec : IRdbCodec
 
     public IReadOnlyList<RdbEncoding> Encodings { get; } = [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [ModuleId] }];
 
-    public int Level => ClusterLevel.Fifth;
+    public int Level => Since.BloomsAndTimeSeries;
 
     public bool Splits => true;
 

@@ -21,7 +21,7 @@ internal static class BloomRows
         {
             Syntax = syntax,
             Complexity = Complexity,
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = budget,
             Cost = new() { LeavesItems = true, Work = work, Records = records },
@@ -34,7 +34,7 @@ internal static class BloomRows
         {
             Syntax = syntax,
             Complexity = Complexity,
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
             Cost = new() { LeavesItems = true, Work = work, Records = records },
         };
 

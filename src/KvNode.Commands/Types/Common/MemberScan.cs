@@ -65,7 +65,7 @@ internal static class MemberScan
     private static ItemCursor Open(in ReadContext cx, ScanWalk walk, in ItemsOfKey items, bool isFirstCall)
     {
         var isSmall = items.Exists && items.CountWithoutTimes <= SmallCollectionItems;
-        if (cx.Level < ClusterLevel.Fourth)
+        if (cx.Level < Since.ScriptsReadAsClients)
         {
             walk.CountAtLeast(isSmall ? items.CountWithoutTimes : 0);
             return items.Members(walk.Range);

@@ -86,7 +86,7 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
     /// <param name="writeValue">Null: no values are wanted.</param>
     public IEnumerator<Pause>? Answer(ref ReadContext cx, long? count, ValueWriter? writeValue)
     {
-        if (cx.Level < ClusterLevel.Second)
+        if (cx.Level < Since.UniformDraws)
         {
             return DrawsByName.Answer(ref cx, order.Count, count, writeValue);
         }
@@ -97,7 +97,7 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         }
 
         var (hasValues, reply) = (writeValue is not null, cx.Reply);
-        var stored = cx.Level < ClusterLevel.Third ? null : order.WithDueMembers(Math.Abs(count ?? 1));
+        var stored = cx.Level < Since.ResampledFields ? null : order.WithDueMembers(Math.Abs(count ?? 1));
         if (count > GatheredMax)
         {
             var most = Math.Min(count.Value, order.Count);
@@ -163,7 +163,7 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         var draws = wanted < 0 ? -wanted : Math.Min(wanted, order.Count);
         meter.Hold(draws * sizeof(long));
         meter.Compute(MemberList.StepsToOrder((int)Math.Min(draws, int.MaxValue), draws, bytes: 0));
-        using var items = (stored ?? order).Visit(draws, mayCharge: level >= ClusterLevel.Seventh);
+        using var items = (stored ?? order).Visit(draws, mayCharge: level >= Since.DrawsByLookup);
         var ranks = stored is { } all ? LiveRanks(all, draws, areDifferent: wanted > 0, random.Next())
             : wanted < 0 || draws == 1 ? AnyRanks(order.Count, draws, random.Next()) : DifferentRanks(order.Count, draws, random.Next());
         foreach (var rank in ranks)
@@ -234,7 +234,7 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
     /// <param name="wanted">At most as many as there are.</param>
     private IEnumerator<Pause> Write(long wanted, ulong seed, int level, RespWriter reply, ValueWriter? writeValue, ItemOrder? stored)
     {
-        using var items = (stored ?? order).Visit(wanted, mayCharge: level >= ClusterLevel.Seventh);
+        using var items = (stored ?? order).Visit(wanted, mayCharge: level >= Since.DrawsByLookup);
         foreach (var rank in stored is { } all ? LiveRanks(all, wanted, areDifferent: true, seed) : DifferentRanks(order.Count, wanted, seed))
         {
             while (!items.StepTo(rank))

@@ -241,7 +241,7 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
 
         // Deleted names count as far as they have kept the call from reaching its COUNT.
         var progress = _progress with { Visited = _progress.Visited + Math.Min(_steps - extra, _count) + extra };
-        _next = cursors.Remember(_cursor, PositionOf(name), level >= ClusterLevel.Fourth ? progress : null);
+        _next = cursors.Remember(_cursor, PositionOf(name), level >= Since.ScriptsReadAsClients ? progress : null);
         return true;
     }
 

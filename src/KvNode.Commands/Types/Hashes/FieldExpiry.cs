@@ -23,7 +23,7 @@ internal sealed class FieldExpiry : IFeature
             "Removes some of the fields that have expired in these hashes.", Step)
         {
             Syntax = "database key [database key ...]",
-            Level = ClusterLevel.Second,
+            Level = Since.FieldTtls,
         },
     ];
 

@@ -57,7 +57,7 @@ internal static class FieldTimeCommands
             // A long value is read each time that its field is named, so the arguments do not bound the work.
             Budget = BudgetRule.WithOption(NamesManyFields),
             Cost = new() { OptionWork = new(NamesManyFields, static (args, _) => (long)args.Count * CommandCost.StepCost), Records = records },
-            Level = ClusterLevel.Second,
+            Level = Since.FieldTtls,
             Space = access.HasFlag(KeyAccess.Delete) ? SpaceUse.Frees : SpaceUse.Adds,
         };
 
@@ -76,7 +76,7 @@ internal static class FieldTimeCommands
             Since = "7.4.0",
             Cost = new() { Records = RecordFinders.Members(first: 4) },
             Tips = isLeft ? ["nondeterministic_output"] : [],
-            Level = ClusterLevel.Second,
+            Level = Since.FieldTtls,
         };
 
     private static void AnswerTimes(ref ReadContext cx, bool isLeft, long unitMs)

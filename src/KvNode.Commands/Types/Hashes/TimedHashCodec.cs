@@ -57,7 +57,7 @@ internal sealed class TimedHashCodec : IRdbCodec
     /// <summary>Leaves due fields out, so the key may be absent afterwards.</summary>
     public bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules)
     {
-        if (rules.Level < ClusterLevel.Second)
+        if (rules.Level < Since.FieldTtls)
         {
             return false;
         }

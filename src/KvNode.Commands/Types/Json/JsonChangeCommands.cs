@@ -32,7 +32,7 @@ internal static class JsonChangeCommands
         }
 
         // Redis rounds such integers, and its replica must store the same number.
-        var keepsUnsigned = cx.Level >= ClusterLevel.Fourth && !cx.State.IsReplaying;
+        var keepsUnsigned = cx.Level >= Since.ExactJsonIntegers && !cx.State.IsReplaying;
         return JsonChange.Run(ref cx, cx.Args[2], JsonKind.Number, (document, match, edits) =>
         {
             var old = document.At(match).Bytes;

@@ -21,13 +21,13 @@ internal static class JsonInspectCommands
         JsonRows.Read("JSON.ARRINDEX", -4, "key path value [start [stop]]", "Returns the first index of a value in the arrays at a path, or -1.", Index),
         new ContainerCommand("JSON.DEBUG", JsonRows.Group, "Shows how a JSON document is stored.")
         {
-            Level = ClusterLevel.Third,
+            Level = Since.Json,
             Acl = AclCategories.Json,
             Subcommands =
             [
                 JsonRows.Read("JSON.DEBUG|MEMORY", -3, "key [path]", "Returns the stored bytes of the values at a path.", Memory, KeySpec.At(2),
                     static (args, view) => JsonCost.OfOnePath(args.From(1), view)),
-                CommandHelp.Row("JSON.DEBUG", JsonRows.Group, "1.0.0", ClusterLevel.Third),
+                CommandHelp.Row("JSON.DEBUG", JsonRows.Group, "1.0.0", Since.Json),
             ],
         },
     ];

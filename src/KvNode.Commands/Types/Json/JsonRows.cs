@@ -33,7 +33,7 @@ internal static class JsonRows
         {
             Syntax = syntax,
             Complexity = Complexity,
-            Level = ClusterLevel.Third,
+            Level = Since.Json,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | (removes ? KeyAccess.Delete : KeyAccess.Update),
             Cost = new() { PlainArgumentsMax = 0, Work = work ?? JsonCost.OfOnePath },
             Event = events ?? KeyEvent.Plain(name),
@@ -49,7 +49,7 @@ internal static class JsonRows
         {
             Syntax = syntax,
             Complexity = Complexity,
-            Level = ClusterLevel.Third,
+            Level = Since.Json,
             Cost = new() { PlainArgumentsMax = 0, Work = work ?? JsonCost.OfOnePath },
             Long = namesRoot is null ? null : (ref cx) => WholeDocuments.Begin(ref cx, row!, namesRoot(cx.Args)),
             ReplyBytes = namesRoot is null ? null : (args, view) => namesRoot(args) ? WholeDocuments.BytesOf(row!, args, view) : 0,

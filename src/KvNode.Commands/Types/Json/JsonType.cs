@@ -29,7 +29,7 @@ internal sealed class JsonType : DataType, IRdbCodec
 
     public IReadOnlyList<RdbEncoding> Encodings { get; } = [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [ModuleId] }];
 
-    public int Level => ClusterLevel.Third;
+    public int Level => Since.Json;
 
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "raw"u8;
 

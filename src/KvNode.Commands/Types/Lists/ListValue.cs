@@ -98,7 +98,7 @@ internal ref struct ListValue(KeyspaceView view, ReadOnlySpan<byte> key) : IColl
         var index = isAfter ? pivot + 1 : pivot;
         var isFront = index < Count - index;
         var neighbors = Math.Min(index, Count - index);
-        if (level < ClusterLevel.Seventh || neighbors == 0)
+        if (level < Since.ListBlocks || neighbors == 0)
         {
             MoveApart(index, element, isFront);
             return;
@@ -126,7 +126,7 @@ internal ref struct ListValue(KeyspaceView view, ReadOnlySpan<byte> key) : IColl
     /// <returns>How many they were.</returns>
     public long Remove(ReadOnlySpan<byte> element, long most, int level)
     {
-        List<ListRange>? ranges = level >= ClusterLevel.Seventh ? [] : null;
+        List<ListRange>? ranges = level >= Since.ListBlocks ? [] : null;
         var (first, last, found) = Find(element, most, ranges);
         if (found == 0)
         {
@@ -164,7 +164,7 @@ internal ref struct ListValue(KeyspaceView view, ReadOnlySpan<byte> key) : IColl
     public void Trim(long first, long count, int level)
     {
         var keptBytesMax = Math.Min((Count - count) * WorkMeter.RecordBytes, Meter.KeptBytesMax - (count * (WorkMeter.RecordBytes + sizeof(long))));
-        if (Count - count <= count || (level >= ClusterLevel.Second && !IsShort(first, count, keptBytesMax)))
+        if (Count - count <= count || (level >= Since.CheapRangeRemovals && !IsShort(first, count, keptBytesMax)))
         {
             KeepMiddle(first, Count - first - count);
             return;

@@ -120,14 +120,14 @@ internal static class SetCommands
 
         using var all = wanted >= set.Count ? set.List() : null;
         var seed = (ulong)cx.Db.Revision ^ ((ulong)cx.WallMs << 20);
-        var drawn = cx.Level < ClusterLevel.Second
+        var drawn = cx.Level < Since.UniformDraws
             ? DrawsByName.Draw(cx.Db.ItemsOf(cx.Args[1]), set.Count, wanted, seed, cx.Reply)
             : set.Draws.Draw(wanted, seed, cx.Level, cx.Reply, cx.Db.Meter);
-        var isMost = cx.Level >= ClusterLevel.Third && drawn.Count == wanted && wanted > Math.Max(set.Count / 2, CommandLimits.PoppedSinglyMax);
+        var isMost = cx.Level >= Since.CheapRemovals && drawn.Count == wanted && wanted > Math.Max(set.Count / 2, CommandLimits.PoppedSinglyMax);
         if (!isMost || !set.TryKeepRest(set.Draws.RanksOf(wanted, seed)))
         {
             // A draw of all members has their order.
-            set.Remove(drawn, areNeighbors: cx.Level >= ClusterLevel.Second && wanted >= set.Count);
+            set.Remove(drawn, areNeighbors: cx.Level >= Since.CheapRangeRemovals && wanted >= set.Count);
         }
 
         cx.Db.NameChanges(drawn.Count);

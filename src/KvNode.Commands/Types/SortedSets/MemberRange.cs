@@ -234,7 +234,7 @@ internal ref struct MemberRange
     public void SkipOffset(scoped in SortedSetValue set, int level)
     {
         var offset = Math.Min(Offset, set.Count);
-        if (!HasLongOffset || offset <= WalkedOffsetMax || !set.Order.PrefersSearch(offset, mayCharge: level >= ClusterLevel.Fourth) || !IsInOrder(set, out var score))
+        if (!HasLongOffset || offset <= WalkedOffsetMax || !set.Order.PrefersSearch(offset, mayCharge: level >= Since.OffsetsByRank) || !IsInOrder(set, out var score))
         {
             return;
         }

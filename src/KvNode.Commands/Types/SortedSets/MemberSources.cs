@@ -122,7 +122,7 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores, int 
 
     private bool TryReadAggregate(ReadOnlySpan<byte> word)
     {
-        var counts = level >= ClusterLevel.Second && Ascii.EqualsIgnoreCase(word, "COUNT"u8);
+        var counts = level >= Since.Redis8Commands && Ascii.EqualsIgnoreCase(word, "COUNT"u8);
         Func<double, double, double>? found =
             counts || Ascii.EqualsIgnoreCase(word, "SUM"u8) ? Add
             : Ascii.EqualsIgnoreCase(word, "MIN"u8) ? Math.Min

@@ -86,7 +86,7 @@ internal static class SortedSetRangeCommands
         // At level 1 replicas hear of the members in ascending order.
         var ordered = new RangeForm(kind) { IsWrite = true };
         var form = ordered with { IsUnordered = true };
-        return new(name, 4, KeySpec.At(1), CommandFlags.None, Group, summary, (ref cx) => Remove(ref cx, cx.Level < ClusterLevel.Second ? ordered : form))
+        return new(name, 4, KeySpec.At(1), CommandFlags.None, Group, summary, (ref cx) => Remove(ref cx, cx.Level < Since.CheapRangeRemovals ? ordered : form))
         {
             Syntax = syntax,
             Complexity = Cost,

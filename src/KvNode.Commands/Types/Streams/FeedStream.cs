@@ -53,11 +53,11 @@ internal ref struct FeedStream
     public static bool HasGap(KeyspaceView view, ReadOnlySpan<byte> key, scoped StreamValue stream, StreamId position, int level, RespWriter reply)
     {
         var deletedId = stream.GreatestDeletedId;
-        if (level >= ClusterLevel.Fourth && EndedFeeds.FindMissed(view, key, stream, position) is { } endId)
+        if (level >= Since.GuardedFeeds && EndedFeeds.FindMissed(view, key, stream, position) is { } endId)
         {
             deletedId = endId;
         }
-        else if (position >= deletedId || level < ClusterLevel.Third || !(view.IsFeed(key) || HasEnded(view, key, view.Revision)))
+        else if (position >= deletedId || level < Since.Feeds || !(view.IsFeed(key) || HasEnded(view, key, view.Revision)))
         {
             return false;
         }

@@ -32,7 +32,7 @@ internal ref struct GroupDelivery(scoped in WriteContext cx, StreamReadRequest r
         var isNew = StreamReadCommands.IsNew(id, out var after);
         using var entries = isNew ? StreamReadCommands.NewEntries(ref stream, _group) : default;
         var hasNew = entries.MoveNext();
-        if (isNew && !hasNew && _level < ClusterLevel.Second)
+        if (isNew && !hasNew && _level < Since.Redis8StreamCounters)
         {
             return false;
         }

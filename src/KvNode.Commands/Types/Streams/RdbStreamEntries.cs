@@ -53,7 +53,7 @@ internal ref struct RdbStreamEntries : IDisposable
         _meter = meter;
         _reader = new RdbReader(bytes[1..]);
         _nodesLeft = _reader.TryReadCount(out var nodes) ? nodes : -1;
-        _namesRepeatedMax = rules.IsFromSource || rules.Level >= ClusterLevel.Second ? NamesRepeatedInRedisMax : 1;
+        _namesRepeatedMax = rules.IsFromSource || rules.Level >= Since.Redis88Payloads ? NamesRepeatedInRedisMax : 1;
         _takesShortLengths = rules.TakesShortLengths;
     }
 

@@ -19,7 +19,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
     /// <summary>Fills a stream that is empty. When this fails, the caller takes back what was written.</summary>
     public bool TryStore(ref StreamValue stream)
     {
-        if ((_type > RdbTypes.StreamWithActiveTimes && rules.Level < ClusterLevel.Second)
+        if ((_type > RdbTypes.StreamWithActiveTimes && rules.Level < Since.Redis88Payloads)
             || !TryReadEntries(ref stream) || !_reader.TryReadNumber(out var length) || !Accepts(length, stream.Length)
             || !TryReadId(out var last) || last < stream.LastId)
         {
@@ -47,7 +47,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
     private bool TryReadActiveTimes(ref StreamValue stream)
     {
         var mark = RdbStreamWriter.ActiveTimesMark;
-        if (_type != RdbTypes.Stream || rules.Level < ClusterLevel.Second || !_reader.TryReadBytes(mark.Length, out var found) || !found.SequenceEqual(mark)
+        if (_type != RdbTypes.Stream || rules.Level < Since.Redis8StreamCounters || !_reader.TryReadBytes(mark.Length, out var found) || !found.SequenceEqual(mark)
             || _reader.BytesLeft != (long)_consumers.Count * sizeof(long))
         {
             return false;
@@ -65,7 +65,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
     }
 
     /// <summary>Redis 7.0 loads a stream whose stored length is wrong, unless it has no nodes. The entries count, and not that number.</summary>
-    private readonly bool Accepts(ulong stored, long entries) => stored == (ulong)entries || (rules.Level >= ClusterLevel.Second && _bytes[1] != 0);
+    private readonly bool Accepts(ulong stored, long entries) => stored == (ulong)entries || (rules.Level >= Since.Redis88Payloads && _bytes[1] != 0);
 
     private bool TryReadEntries(ref StreamValue stream)
     {
@@ -137,7 +137,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
             return false;
         }
 
-        var consumer = stream.AddConsumer(ref group, name) with { SeenMs = seenMs, ActiveMs = rules.Level < ClusterLevel.Second ? seenMs : activeMs };
+        var consumer = stream.AddConsumer(ref group, name) with { SeenMs = seenMs, ActiveMs = rules.Level < Since.Redis8StreamCounters ? seenMs : activeMs };
         _consumers.Add((group.Number, consumer.Number));
         return TryReadPending(ref stream, ref group, consumer, pending, deliveries);
     }

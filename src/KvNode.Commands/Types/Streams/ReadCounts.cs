@@ -8,7 +8,7 @@ internal static class ReadCounts
     /// <summary>How many entries a group has still to read; null when nobody can tell.</summary>
     public static long? LagOf(this ref StreamValue stream, in StreamGroup group, int level)
     {
-        if (level < ClusterLevel.Second)
+        if (level < Since.Redis8StreamCounters)
         {
             return StreamCounts.LagOf(ref stream, group);
         }
@@ -30,7 +30,7 @@ internal static class ReadCounts
     /// <summary>Notes that a group has read an entry. Entries come in order.</summary>
     public static void CountRead(this ref StreamValue stream, ref StreamGroup group, StreamId id, int level)
     {
-        if (level < ClusterLevel.Second ? StreamCounts.IsExact(ref stream, group, id) : group.LastId >= stream.FirstId && IsExact(ref stream, group))
+        if (level < Since.Redis8StreamCounters ? StreamCounts.IsExact(ref stream, group, id) : group.LastId >= stream.FirstId && IsExact(ref stream, group))
         {
             group.EntriesRead++;
         }
@@ -45,7 +45,7 @@ internal static class ReadCounts
     /// <summary>How many entries were added up to an id, or <see cref="StreamGroup.UnknownCount"/>.</summary>
     public static long CountUpTo(this ref StreamValue stream, StreamId id, int level)
     {
-        if (level < ClusterLevel.Second)
+        if (level < Since.Redis8StreamCounters)
         {
             return StreamCounts.CountUpTo(ref stream, id);
         }

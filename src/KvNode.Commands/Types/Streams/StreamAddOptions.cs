@@ -82,11 +82,11 @@ internal struct StreamAddOptions
             {
                 options.NeedsKey = true;
             }
-            else if (level >= ClusterLevel.Second && options.Mode == ReferenceMode.None && StreamReferences.ModeOf(args[i]) is not ReferenceMode.None and var mode)
+            else if (level >= Since.Redis8Commands && options.Mode == ReferenceMode.None && StreamReferences.ModeOf(args[i]) is not ReferenceMode.None and var mode)
             {
                 options.Mode = mode;
             }
-            else if (level >= ClusterLevel.Second && isAdd && ((hasMore && Is(args[i], "IDMPAUTO"u8)) || (i + 2 < args.Count && Is(args[i], "IDMP"u8))))
+            else if (level >= Since.Redis8Commands && isAdd && ((hasMore && Is(args[i], "IDMPAUTO"u8)) || (i + 2 < args.Count && Is(args[i], "IDMP"u8))))
             {
                 if (!options.TryReadProducer(args, ref i, reply))
                 {

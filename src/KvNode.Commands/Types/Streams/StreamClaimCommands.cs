@@ -85,7 +85,7 @@ internal static class StreamClaimCommands
         {
             var claims = new Claims(cx.Level, cx.State.EntryMemory) { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
             Begin(ref claims, ref stream, ref group, cx);
-            ClaimFrom(ref stream, ref group, ref claims, first, cx.Level < ClusterLevel.Second ? Math.Min(count, StreamCaps.AutoClaimedMax) : count);
+            ClaimFrom(ref stream, ref group, ref claims, first, cx.Level < Since.WorkBudget ? Math.Min(count, StreamCaps.AutoClaimedMax) : count);
             cx.Db.NameChanges(claims.Count);
             claims.Save(ref stream, ref group);
         }
@@ -96,7 +96,7 @@ internal static class StreamClaimCommands
     /// <summary>A claim that gets nothing makes its consumer too. A source's does not, because it may only stand for the end of a pending entry.</summary>
     private static void Begin(ref Claims claims, ref StreamValue stream, ref StreamGroup group, in WriteContext cx)
     {
-        if (cx.Level >= ClusterLevel.Second && !cx.State.IsReplaying)
+        if (cx.Level >= Since.Redis8StreamCounters && !cx.State.IsReplaying)
         {
             claims.SeeConsumer(ref stream, ref group);
         }

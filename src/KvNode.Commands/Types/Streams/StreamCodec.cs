@@ -79,7 +79,7 @@ internal sealed class StreamCodec : IRdbCodec
         var stream = db.Stream(key);
         var isStored = new RdbStreamReader(bytes, rules, db.Meter, db.ClockOffset).TryStore(ref stream);
         stream.Dispose();
-        if (isStored && rules.Level >= ClusterLevel.Third)
+        if (isStored && rules.Level >= Since.ExactReplicas)
         {
             StreamRewrite.Mend(db, key);
         }

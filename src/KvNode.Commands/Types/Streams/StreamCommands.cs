@@ -376,7 +376,7 @@ internal static class StreamCommands
         }
 
         var error = !stream.Exists ? RespError.NoSuchKey
-            : id < stream.GreatestDeletedId && cx.Level >= ClusterLevel.Second && !cx.State.IsReplaying
+            : id < stream.GreatestDeletedId && cx.Level >= Since.Redis8StreamCounters && !cx.State.IsReplaying
                 ? "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"u8
             : id < stream.LastId && HasEntry(stream.Scan(id.Next, StreamId.Last))
                 ? "ERR The ID specified in XSETID is smaller than the target stream top item"u8

@@ -96,7 +96,7 @@ internal readonly record struct StreamDelivery(ulong Consumer, long TimeMs, long
         value.Length == BytesMax ? BinaryPrimitives.ReadInt64BigEndian(value[(2 * sizeof(long))..]) : 0);
 
     /// <summary>The count after another delivery. From level 2 on the greatest one stays: XNACK's FATAL sets it.</summary>
-    public static long OneMore(long count, int level) => count == long.MaxValue && level >= ClusterLevel.Second ? count : unchecked(count + 1);
+    public static long OneMore(long count, int level) => count == long.MaxValue && level >= Since.Redis8StreamCounters ? count : unchecked(count + 1);
 
     public ReadOnlySpan<byte> Write(Span<byte> target)
     {

@@ -30,7 +30,7 @@ internal static class StreamGroupCommands
         }
 
         consumer.SeenMs = nowMs;
-        consumer.ActiveMs = level < ClusterLevel.Second ? nowMs : consumer.ActiveMs;
+        consumer.ActiveMs = level < Since.Redis8StreamCounters ? nowMs : consumer.ActiveMs;
         return consumer;
     }
 
@@ -159,8 +159,8 @@ internal static class StreamGroupCommands
         if (isNew)
         {
             var consumer = stream.AddConsumer(ref group, cx.Args[4]);
-            consumer.SeenMs = cx.State.IsReplaying && cx.Level >= ClusterLevel.Fourth ? cx.State.EntryTimeMs : cx.NowMs;
-            consumer.ActiveMs = cx.Level < ClusterLevel.Second ? cx.NowMs : StreamConsumer.Never;
+            consumer.SeenMs = cx.State.IsReplaying && cx.Level >= Since.ReplayedConsumerTimes ? cx.State.EntryTimeMs : cx.NowMs;
+            consumer.ActiveMs = cx.Level < Since.Redis8StreamCounters ? cx.NowMs : StreamConsumer.Never;
             stream.Save(group, ref consumer);
             stream.Save(ref group);
         }
@@ -189,7 +189,7 @@ internal static class StreamGroupCommands
 
     /// <summary>A group has read no more entries than were ever added. A source decides that by itself.</summary>
     private static long Bounded(long entriesRead, long entriesAdded, in WriteContext cx) =>
-        cx.Level < ClusterLevel.Second || cx.State.IsReplaying ? entriesRead : Math.Min(entriesRead, entriesAdded);
+        cx.Level < Since.Redis8StreamCounters || cx.State.IsReplaying ? entriesRead : Math.Min(entriesRead, entriesAdded);
 
     /// <summary>The cost of the pending entries: those of the consumer, or of the whole group if the arguments name none.</summary>
     private static long EstimatePending(CommandArgs args, KeyspaceView db)

@@ -55,7 +55,7 @@ internal static class StreamInfoCommands
     private static XInfoFields FieldsOf(in ReadContext cx) => cx.Level switch
     {
         ClusterLevel.First => XInfoFields.Oldest,
-        ClusterLevel.Second => XInfoFields.All,
+        Since.Redis8Commands => XInfoFields.All,
         _ => ClusterSettings.In(cx.Db).ShownXInfoFields,
     };
 

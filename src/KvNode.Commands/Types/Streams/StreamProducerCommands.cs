@@ -17,7 +17,7 @@ internal static class StreamProducerCommands
             Syntax = "key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]",
             Complexity = "O(N) where N is the number of remembered messages.",
             Since = "8.6.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.WithMoreThanKey,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = static (args, db) => EstimateMessages(args[1], db), Records = StreamRecords.OfConfigure },
@@ -28,7 +28,7 @@ internal static class StreamProducerCommands
         {
             Syntax = "key producer-id message-id id",
             Since = "8.6.2",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
             Cost = new() { Records = StreamRecords.OfMessage },

@@ -142,7 +142,7 @@ internal static class StreamReadCommands
                 return cx.Reply.Refuse("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."u8);
             }
 
-            if (id is not [(byte)'$'] && (id is not [(byte)'+'] || cx.Level < ClusterLevel.Second)
+            if (id is not [(byte)'$'] && (id is not [(byte)'+'] || cx.Level < Since.Redis8Commands)
                 && (!StreamIds.TryRead(id, cx.Reply, out var position) || FeedStream.HasGap(cx.Db, cx.Args[i], stream, position, cx.Level, cx.Reply)))
             {
                 return false;
@@ -161,7 +161,7 @@ internal static class StreamReadCommands
         {
             using var stream = db.Stream(args[i]);
             var id = args[i + request.Streams];
-            using var entries = stream.IsWrongType || (id is [(byte)'+'] && level < ClusterLevel.Second) ? default : EntriesAfter(stream, id);
+            using var entries = stream.IsWrongType || (id is [(byte)'+'] && level < Since.Redis8Commands) ? default : EntriesAfter(stream, id);
             cost += StreamCommands.CostOf(entries, request.Count);
         }
 
@@ -247,7 +247,7 @@ internal static class StreamReadCommands
             }
 
             var id = cx.Args[i + request.Streams];
-            if (id is [(byte)'$'] || (id is [(byte)'+'] && cx.Level >= ClusterLevel.Second))
+            if (id is [(byte)'$'] || (id is [(byte)'+'] && cx.Level >= Since.Redis8Commands))
             {
                 return cx.Reply.Refuse([
                     .. "ERR The "u8, .. id, .. " ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "u8,

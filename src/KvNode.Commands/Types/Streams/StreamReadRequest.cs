@@ -45,7 +45,7 @@ internal struct StreamReadRequest
     public static bool HasClaim(CommandArgs args)
     {
         using var nobody = new RespWriter();
-        return TryRead(args, nobody, isGroup: true, ClusterLevel.Second, out var request) && request.ClaimIdleMs >= 0;
+        return TryRead(args, nobody, isGroup: true, Since.Redis8Commands, out var request) && request.ClaimIdleMs >= 0;
     }
 
     private static bool Is(ReadOnlySpan<byte> word, ReadOnlySpan<byte> option) => Ascii.EqualsIgnoreCase(word, option);
@@ -69,11 +69,11 @@ internal struct StreamReadRequest
         {
             (KeysAt, Streams) = (at + 1, more / 2);
             error = more % 2 == 0 ? default
-                : level < ClusterLevel.Second ? "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."u8
+                : level < Since.Redis8Commands ? "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."u8
                 : isGroup ? "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified."u8
                 : "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified."u8;
         }
-        else if (more > 0 && level >= ClusterLevel.Second && Is(args[at], "CLAIM"u8))
+        else if (more > 0 && level >= Since.Redis8Commands && Is(args[at], "CLAIM"u8))
         {
             var isNumber = CommandNumbers.TryParse(args[++at], out var idleMs);
             error = !isGroup ? "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead."u8

@@ -133,7 +133,7 @@ internal readonly struct StreamReferences
             }
         }
 
-        if (stream.Length < length && level >= ClusterLevel.Third)
+        if (stream.Length < length && level >= Since.ExactReplicas)
         {
             // XDEL has made them deleted ones at a replica, which then knows no group's lag. XSETID ignores 0-0, and 0-1 has the same effect.
             var deleted = stream.GreatestDeletedId;

@@ -16,7 +16,7 @@ internal static class StreamReleaseCommands
             Syntax = "key group <SILENT | FAIL | FATAL> <IDS numids id [id ...]> [RETRYCOUNT count] [FORCE]",
             Complexity = "O(1) for each entry.",
             Since = "8.8.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
             Cost = new() { Records = GroupRecords.OfClaim(hasConsumer: false) },

@@ -21,7 +21,7 @@ internal static class BoundedCounterCommands
             Syntax = "key [BYINT increment | BYFLOAT increment] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] " +
                 "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
             Since = "8.8.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             Budget = BudgetRule.Never,
             Cost = new() { ReadsFewBytes = true },

@@ -34,7 +34,7 @@ internal static class CompareCommands
             Syntax = "key value",
             Complexity = "O(N) where N is the length of the value.",
             Since = "9.0.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
             KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
             Budget = BudgetRule.Never,
             Event = KeyEvent.Deleted,
@@ -46,7 +46,7 @@ internal static class CompareCommands
             Syntax = "key",
             Complexity = "O(N) where N is the length of the value.",
             Since = "8.4.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
             Cost = new() { Work = StoredStrings.LengthOf },
         },
         new ReadCommand("GETREV", 2, KeySpec.At(1), CommandFlags.Fast, "string",
@@ -60,7 +60,7 @@ internal static class CompareCommands
 
     private static void Delete(ref WriteContext cx)
     {
-        var isFirstLevel = cx.Level < ClusterLevel.Second;
+        var isFirstLevel = cx.Level < Since.Redis8Commands;
         if ((isFirstLevel ? FirstConditionFits(cx.Args, cx.Reply) : ConditionFits(cx.Args, cx.Reply)) && TryReadCondition(cx.Args, out var condition))
         {
             Delete(ref cx, condition, isFirstLevel ? RespError.WrongType : "ERR Key should be of string type if conditions are specified"u8);

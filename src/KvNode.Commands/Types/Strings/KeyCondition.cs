@@ -106,5 +106,5 @@ internal readonly record struct KeyCondition(KeyConditionKind Kind, int OperandA
     /// <summary>The options compare the key's value, so the reply reveals it.</summary>
     public static bool Compares(CommandArgs args, int from, int level) =>
         args.HasWord(from, "IFEQ"u8) || args.HasWord(from, "IFNE"u8)
-        || (level >= ClusterLevel.Second && (args.HasWord(from, "IFDEQ"u8) || args.HasWord(from, "IFDNE"u8)));
+        || (level >= Since.Redis8Commands && (args.HasWord(from, "IFDEQ"u8) || args.HasWord(from, "IFDNE"u8)));
 }

@@ -37,7 +37,7 @@ internal static class StringCommands
                 "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
             Complexity = "O(N) where N is the number of keys.",
             Since = "8.4.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
             KeyRules = new() { CountAt = 1, CountStep = 2 },
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             Budget = BudgetRule.Never,

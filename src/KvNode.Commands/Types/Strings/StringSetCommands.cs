@@ -104,7 +104,7 @@ internal static class StringSetCommands
 
     private static void SetWithOptions(ref WriteContext cx)
     {
-        if (!SetOptions.TryParse(cx.Args, out var options) || (options.Condition.IsOfDigest && cx.Level < ClusterLevel.Second))
+        if (!SetOptions.TryParse(cx.Args, out var options) || (options.Condition.IsOfDigest && cx.Level < Since.Redis8Commands))
         {
             cx.Reply.Error(RespError.Syntax);
             return;

@@ -21,7 +21,7 @@ internal static class JoinedRangeCommands
         {
             Syntax = $"numkeys key [key ...] from to {SeriesReadCommands.SampleOptions} [AGGREGATION aggregators [aggregators ...] duration] {SeriesReadCommands.BucketOptions}",
             Complexity = "O(K*M) where K is the number of keys, and M that of the different times in their ranges.",
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyRules = new() { CountAt = 1 },
             Cost = new() { LeavesItems = true, Work = Estimate },

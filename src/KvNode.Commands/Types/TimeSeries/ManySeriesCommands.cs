@@ -35,7 +35,7 @@ internal static class ManySeriesCommands
         {
             Syntax = syntax,
             Complexity = "O(N+M) where N is the number of series that have the rarest label, and M that of the samples that are read.",
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
             Reach = new() { NeedsAllKeys = static _ => true, Right = UnnamedRight.ReadFound, DryRun = (in cx, user, args) => DryRun(cx, user, name, args) },
             Routing = new() { Crossing = Crossing.Anchor },
             ShardRefusal = (_, scope) => scope.Rule.HasAnchor ? null

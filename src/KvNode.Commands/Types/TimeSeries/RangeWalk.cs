@@ -38,7 +38,7 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
 
     /// <summary>Scripts below cluster level 6 keep the results of release 1.4.0. There a filter does not drop a neighbor outside the range, and an empty
     /// bucket needs a number on both sides.</summary>
-    private bool IsOfFifthLevel => query.Level < ClusterLevel.Sixth;
+    private bool IsOfFifthLevel => query.Level < Since.CorrectedSeriesRanges;
 
     /// <summary>EMPTY would make more buckets than a reply may have.</summary>
     public bool HasTooManyBuckets()

@@ -23,7 +23,7 @@ internal sealed class SeriesCodec : IRdbCodec
     public IReadOnlyList<RdbEncoding> Encodings { get; } =
         [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [IdOf(Version), IdOf(RedisRule.VersionWithNan), IdOf(7), IdOf(6)] }];
 
-    public int Level => ClusterLevel.Fifth;
+    public int Level => Since.BloomsAndTimeSeries;
 
     public bool Splits => true;
 

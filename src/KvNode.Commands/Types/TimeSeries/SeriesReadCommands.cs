@@ -23,13 +23,13 @@ internal static class SeriesReadCommands
         new ReadCommand("TS.GET", -2, KeySpec.At(1), CommandFlags.Fast, SeriesRows.Group, "Returns the newest sample of a time series.", Get)
         {
             Syntax = "key [LATEST]",
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
         },
         new ReadCommand("TS.INFO", -2, KeySpec.At(1), CommandFlags.None, SeriesRows.Group, "Describes a time series.", Describe)
         {
             Syntax = "key [DEBUG]",
             Complexity = "O(1); with DEBUG O(N) where N is the number of samples.",
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
             Cost = new() { LeavesItems = true, Work = EstimateInfo },
         },
         RangeRow("TS.RANGE", "Returns the samples of a range, or an aggregate for each bucket.", isReverse: false),
@@ -54,7 +54,7 @@ internal static class SeriesReadCommands
         {
             Syntax = $"key from to {RangeOptions}",
             Complexity = "O(log(N)+M) where N is the number of samples of the series, and M that of the range.",
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
             Cost = new() { LeavesItems = true, Work = static (args, view) => EstimateRange(args, view, keyAt: 1, rangeAt: 2) },
         };
 

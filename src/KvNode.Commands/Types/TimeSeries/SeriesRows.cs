@@ -21,7 +21,7 @@ internal static class SeriesRows
         {
             Syntax = syntax,
             Complexity = "O(M) for each sample, where M is the number of compaction rules.",
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
             KeyAccess = KeyAccess.ReadWrite | (removes ? KeyAccess.Delete : KeyAccess.Update),
             Cost = new() { LeavesItems = true, Records = SeriesRecords.Of(name) },
             Event = EventOf(name == "TS.MADD" ? "TS.ADD" : name),

@@ -19,7 +19,7 @@ internal static class SeriesTailCommand
         {
             Syntax = "key timestamp [BLOCK milliseconds min-count] [MAX_COUNT max-count]",
             Complexity = "O(log(N)+M) where N is the number of samples of the series, and M that of the reply.",
-            Level = ClusterLevel.Fifth,
+            Level = Since.BloomsAndTimeSeries,
             Cost = new() { LeavesItems = true, Work = Estimate },
             Wait = new(SeriesType.Tag, TryReadTime, CountAnswers)
             {

@@ -23,7 +23,7 @@ internal static class BackupCommand
         Reach = new() { HasAllDatabases = true },
         Complexity = "O(N) where N is the number of keys.",
         Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
-        Level = ClusterLevel.Second,
+        Level = Since.Maintenance,
     };
 
     private static void HandOver(ref LocalContext cx)

@@ -58,7 +58,7 @@ internal static class ClusterCommands
         new LocalCommand("CLUSTER|MYSHARDID", 2, CommandFlags.Stale, "cluster", "Returns the id of this node's shard.", InClusterMode(ShardId))
         {
             Since = "7.2.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Shards,
             Tips = ["nondeterministic_output"],
         },
         .. SlotKeyCommands.Subcommands,

@@ -13,7 +13,7 @@ internal static class CompactCommand
     {
         Syntax = "[CANCEL]",
         Since = "1.1.0",
-        Level = ClusterLevel.Second,
+        Level = Since.Maintenance,
         Complexity = "O(1). The work in the background is O(N) where N is the size of the data.",
         Check = static (args, reply) =>
             args.Count == 2 || (args.Count == 3 && args.HasWord(from: 2, "CANCEL"u8)) || reply.Refuse(RespError.Syntax),

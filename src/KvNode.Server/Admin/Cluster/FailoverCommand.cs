@@ -13,7 +13,7 @@ internal static class FailoverCommand
     {
         Syntax = "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
         Since = "6.2.0",
-        Level = ClusterLevel.Third,
+        Level = Since.LeaderControl,
     };
 
     private static async ValueTask RunAsync(AsyncContext cx)

@@ -13,7 +13,7 @@ internal static class ScrubCommand
     {
         Syntax = "[percent]",
         Since = "1.4.0",
-        Level = ClusterLevel.Fifth,
+        Level = Since.Scrub,
         Complexity = "O(1). The work in the background is O(N) where N is the size of the data.",
         Check = static (args, reply) => args.Count <= 3 || reply.Refuse(RespError.Syntax),
     };

@@ -40,7 +40,7 @@ internal static class SlotKeyCommands
             Syntax = "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]>",
             Complexity = Complexity,
             Since = "8.0.0",
-            Level = ClusterLevel.Third,
+            Level = Since.ShardAdministration,
             Tips = ["nondeterministic_output", "request_policy:all_shards"],
             Routing = new() { CatchesUp = static _ => true },
         },

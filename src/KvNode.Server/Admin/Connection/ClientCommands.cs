@@ -66,7 +66,7 @@ internal static class ClientCommands
         {
             Syntax = "capability [capability ...]",
             Since = "8.0.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Redis8Commands,
         },
         Row("INFO", 2, "", "6.2.0", "Describes this connection.", Info, tips: ["nondeterministic_output"]),
         Row("NO-EVICT", 3, "<ON | OFF>", "7.0.0", "Notes that this connection should not be closed to save memory.",

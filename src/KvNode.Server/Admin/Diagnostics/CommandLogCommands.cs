@@ -48,14 +48,14 @@ internal static class CommandLogCommands
         new ContainerCommand("COMMANDLOG", "server", "Tells which commands took long on this node, or had a large request or reply.")
         {
             Since = "8.1.0",
-            Level = ClusterLevel.Second,
+            Level = Since.Diagnostics,
             Subcommands =
             [
                 OfKind("GET", 4, "count ", "Returns the newest commands of a log; -1 returns all.", Get, "nondeterministic_output"),
                 OfKind("LEN", 3, "", "Returns the number of commands in a log.", static (ref cx, log) => cx.Reply.Integer(log.Length),
                     "response_policy:agg_sum", "nondeterministic_output"),
                 OfKind("RESET", 3, "", "Empties a log.", Reset, "response_policy:all_succeeded"),
-                CommandHelp.Row("COMMANDLOG", "server", "8.1.0", ClusterLevel.Second),
+                CommandHelp.Row("COMMANDLOG", "server", "8.1.0", Since.Diagnostics),
             ],
         },
     ];
@@ -76,7 +76,7 @@ internal static class CommandLogCommands
         {
             Syntax = $"{operands}<SLOW | LARGE-REQUEST | LARGE-REPLY>",
             Complexity = name == "LEN" ? "O(1)" : "O(N) where N is the number of entries.",
-            Level = ClusterLevel.Second,
+            Level = Since.Diagnostics,
             Tips = ["request_policy:all_nodes", .. tips],
         };
 

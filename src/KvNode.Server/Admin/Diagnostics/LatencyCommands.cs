@@ -52,7 +52,7 @@ internal static class LatencyCommands
                 {
                     Syntax = "[seconds]",
                     Complexity = "O(N) where N is the number of seconds.",
-                    Level = ClusterLevel.Second,
+                    Level = Since.Diagnostics,
                     Tips = ReportTips,
                 },
                 CommandHelp.Row("LATENCY", "server", "2.8.13"),

@@ -23,7 +23,7 @@ internal static class HotKeysCommands
         new ContainerCommand("HOTKEYS", "server", "Records which keys take the most CPU time and network bytes.")
         {
             Since = "8.6.0",
-            Level = ClusterLevel.Seventh,
+            Level = Since.HotKeys,
             Subcommands =
             [
                 Row("START", -2, "Begins to record at all members. Without DURATION, the recording stops after an hour.", StartAsync,
@@ -31,12 +31,12 @@ internal static class HotKeysCommands
                 Row("STOP", 2, "Ends the recording, and keeps its result.", StopAsync),
                 new AsyncCommand("HOTKEYS|GET", 2, KeySpec.None, CommandFlags.Admin | CommandFlags.NoScript, "server", "Returns the hottest keys of the recording.", GetAsync)
                 {
-                    Level = ClusterLevel.Seventh,
+                    Level = Since.HotKeys,
                     Complexity = "O(K) where K is the number of hotkeys returned.",
                     Tips = ["nondeterministic_output", Special, "response_policy:special"],
                 },
                 Row("RESET", 2, "Forgets the result of a recording that has ended.", ResetAsync),
-                CommandHelp.Row("HOTKEYS", "server", "8.6.1", ClusterLevel.Seventh,
+                CommandHelp.Row("HOTKEYS", "server", "8.6.1", Since.HotKeys,
                     shardNote: "This port covers only its own shard. At a balancer port (--balancer-addr), a recording covers all shards."),
             ],
         },
@@ -46,7 +46,7 @@ internal static class HotKeysCommands
         new($"HOTKEYS|{name}", arity, KeySpec.None, CommandFlags.Admin | CommandFlags.NoScript, "server", summary, run)
         {
             Syntax = syntax,
-            Level = ClusterLevel.Seventh,
+            Level = Since.HotKeys,
             Tips = [Special],
         };
 

@@ -186,19 +186,19 @@ internal static class ConfigCommands
                 return;
             }
 
-            if (cx.Level >= ClusterLevel.Seventh && ObjectionOfFeatures(cx, changed) is var (name, reason))
+            if (cx.Level >= Since.SettingObjections && ObjectionOfFeatures(cx, changed) is var (name, reason))
             {
                 RespError.SettingRefused(cx.Reply, name, reason);
                 return;
             }
 
-            if (cx.Level >= ClusterLevel.Second && TrySetPassword(ref cx, changed) is { } problem)
+            if (cx.Level >= Since.CheckedAclChanges && TrySetPassword(ref cx, changed) is { } problem)
             {
                 RespError.SettingRefused(cx.Reply, "requirepass", problem);
                 return;
             }
 
-            changed = cx.Level < ClusterLevel.Fifth ? changed.WithoutIdleDefaults() : changed;
+            changed = cx.Level < Since.StoredIdleDefaults ? changed.WithoutIdleDefaults() : changed;
             changed.Save(cx.Db);
             if (newRule is not null && SlotTable.In(cx.Db) is { } table)
             {
@@ -207,7 +207,7 @@ internal static class ConfigCommands
             }
 
             cx.State.TakeSettings(changed, cx.Db, cx.Channels, cx.Stats);
-            if (cx.Level < ClusterLevel.Second)
+            if (cx.Level < Since.CheckedAclChanges)
             {
                 // Level 1 ignores a password for which the users have no room.
                 _ = TrySetPassword(ref cx, changed);

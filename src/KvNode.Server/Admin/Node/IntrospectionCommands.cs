@@ -36,7 +36,7 @@ internal static class IntrospectionCommands
         Listing("LIST", "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]", "7.0.0",
             "Returns the names of all commands, or of those of a category or a pattern.", List),
         KeysRow("GETKEYS", "2.8.13", ClusterLevel.First, "Returns the keys a whole command names.", static (ref cx) => GetKeys(ref cx, hasFlags: false)),
-        KeysRow("GETKEYSANDFLAGS", "7.0.0", ClusterLevel.Second, "Returns the keys a whole command names, and its access to each.",
+        KeysRow("GETKEYSANDFLAGS", "7.0.0", Since.Redis8Commands, "Returns the keys a whole command names, and its access to each.",
             static (ref cx) => GetKeys(ref cx, hasFlags: true)),
         new LocalCommand("COMMAND|HELP", 2, Anytime, "server", "Prints this help.",
             (ref LocalContext cx) => CommandHelp.Write(cx.Reply, "COMMAND"))

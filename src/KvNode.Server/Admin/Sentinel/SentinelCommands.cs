@@ -31,7 +31,7 @@ internal static class SentinelCommands
                 mayChange ? SentinelNames.MonitorAsync : null),
             Change("REMOVE", 3, "master-name", "Removes a name that SENTINEL MONITOR has added.", mayChange ? SentinelNames.RemoveAsync : null),
             Refuse("SET", -5, "master-name option value [option value ...]", NoSettings),
-            .. OfLeader("PRIMARY", "PRIMARIES", "8.0.0", ClusterLevel.Third),
+            .. OfLeader("PRIMARY", "PRIMARIES", "8.0.0", Since.LeaderControl),
             .. ForTools(),
             CommandHelp.Row("SENTINEL", "sentinel", "6.2.0"),
         ],
@@ -52,7 +52,7 @@ internal static class SentinelCommands
         {
             Syntax = "ip port current-epoch runid",
             Since = since,
-            Level = ClusterLevel.Third,
+            Level = Since.LeaderControl,
         },
     ];
 
@@ -82,13 +82,13 @@ internal static class SentinelCommands
         {
             Syntax = "action parameter [parameter ...]",
             Since = "6.2.0",
-            Level = ClusterLevel.Third,
+            Level = Since.LeaderControl,
         },
         new LocalCommand("SENTINEL|PENDING-SCRIPTS", 2, CommandFlags.Stale, "sentinel", "Returns an empty list: a failover runs no scripts.",
             static (ref LocalContext cx) => cx.Reply.ArrayHeader(0))
         {
             Since = "2.8.4",
-            Level = ClusterLevel.Third,
+            Level = Since.LeaderControl,
         },
     ];
 

@@ -31,7 +31,7 @@ internal sealed class SentinelNames : IFeature
             Syntax = "ADD | REMOVE master-name",
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,
-            Level = ClusterLevel.Third,
+            Level = Since.LeaderControl,
         },
     ];
 

@@ -51,7 +51,7 @@ internal sealed class WatchTracker
     /// <summary>False: a watched key may have changed while the transaction was in flight.</summary>
     public bool IsUnchanged(CommandArgs header, WriteView view, int level)
     {
-        if (level < ClusterLevel.Fourth || !TransactionHeader.TryReadOffset(header, out var offset))
+        if (level < Since.ChecksAtLogPosition || !TransactionHeader.TryReadOffset(header, out var offset))
         {
             return true;
         }
@@ -108,7 +108,7 @@ internal sealed class WatchTracker
             NoteSlots(view);
         }
 
-        if (view.Journal.HasSwapped && level >= ClusterLevel.Fourth)
+        if (view.Journal.HasSwapped && level >= Since.ChecksAtLogPosition)
         {
             _history.AddSwap();
         }

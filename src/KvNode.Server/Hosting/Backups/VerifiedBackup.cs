@@ -48,10 +48,10 @@ internal sealed class VerifiedBackup
             Index = header.Index,
             Term = header.Term,
             EngineState = engineState,
-            UsesSecondLevelForms = level >= ClusterLevel.Second,
-            UsesFourthLevelForms = level >= ClusterLevel.Fourth,
-            UsesFifthLevelForms = level >= ClusterLevel.Fifth,
-            UsesSeventhLevelForms = level >= ClusterLevel.Seventh,
+            UsesSecondLevelForms = level >= Since.InlineItemsAndChunks,
+            UsesFourthLevelForms = level >= Since.CompressedValues,
+            UsesFifthLevelForms = level >= Since.ExpiryChecksums,
+            UsesSeventhLevelForms = level >= Since.ListBlocks,
             TakesFirstFormat = true,
         };
         (ClockMs, Steps) = (header.ClockMs, CommittedLog.StepsIn(engineState));

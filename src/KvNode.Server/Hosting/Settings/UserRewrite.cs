@@ -75,7 +75,7 @@ internal sealed class UserRewrite(ConfigLines lines, ConfigText text, SecurityOp
     private List<string> RulesOf(string name, UserRights rights)
     {
         List<string> rules = [.. rights.Written.Split(' ')];
-        if (rights.Level >= ClusterLevel.Seventh)
+        if (rights.Level >= Since.Namespaces)
         {
             warn($"CONFIG REWRITE writes the databases or limits of the user {Quote(name)}. Remove these rules before you start a Redis, which lacks them");
         }

@@ -323,7 +323,7 @@ internal sealed class FileLoad : IDisposable
         view.UsesSecondLevelForms = true;
         view.UsesFourthLevelForms = true;
         view.UsesFifthLevelForms = true;
-        view.UsesSeventhLevelForms = _order.Level >= ClusterLevel.Seventh;
+        view.UsesSeventhLevelForms = _order.Level >= Since.ListBlocks;
         view.IsWriting = true;
         _bufferedEnd = view.BufferedBytes + TransferLimits.SourceEntryBytes;
         _positionEnd = position + TransferLimits.SourceEntryBytes;

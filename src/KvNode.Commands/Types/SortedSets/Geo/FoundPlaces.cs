@@ -18,7 +18,7 @@ internal sealed class FoundPlaces
     {
         _members = new MemberList(bytesMax, meter);
         meter.Compute((long)request.Vertices * GeoPolygon.VertexSteps);
-        var (area, memberSteps) = (request.Area, request.Level >= ClusterLevel.Third ? MemberSteps : Level2MemberSteps);
+        var (area, memberSteps) = (request.Area, request.Level >= Since.FullPrices ? MemberSteps : Level2MemberSteps);
         var needsDistances = request.WithDistance || request.StoresDistance || request.Direction != 0;
         foreach (var cell in set.Exists ? area.FindCells() : [])
         {

@@ -183,7 +183,7 @@ internal struct GeoRequest(GeoForm form, bool mayStore, int level)
     {
         var word = args[at];
         var hasOtherArea = _isFromPlace || _isFromMember || _isCircle || _isBox;
-        if (!hasOtherArea && operands >= 2 && level >= ClusterLevel.Second && Ascii.EqualsIgnoreCase(word, "BYPOLYGON"u8))
+        if (!hasOtherArea && operands >= 2 && level >= Since.Redis8Commands && Ascii.EqualsIgnoreCase(word, "BYPOLYGON"u8))
         {
             at++;
             _polygon = GeoPolygon.Read(args, ref at, reply);

@@ -136,7 +136,7 @@ internal static class BitCommands
 
     private static void Count(ref ReadContext cx)
     {
-        if (cx.Level < ClusterLevel.Second && KeyBeforeRange.TryAnswerCount(ref cx))
+        if (cx.Level < Since.Redis74Replies && KeyBeforeRange.TryAnswerCount(ref cx))
         {
             return;
         }
@@ -169,7 +169,7 @@ internal static class BitCommands
             return;
         }
 
-        if (cx.Level < ClusterLevel.Second && KeyBeforeRange.TryAnswerAbsent(ref cx, bit == 1 ? -1 : 0))
+        if (cx.Level < Since.Redis74Replies && KeyBeforeRange.TryAnswerAbsent(ref cx, bit == 1 ? -1 : 0))
         {
             return;
         }

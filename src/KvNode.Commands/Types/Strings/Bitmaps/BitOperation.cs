@@ -35,7 +35,7 @@ internal static class BitOperation
     public static void Run(ref WriteContext cx)
     {
         var kind = KindOf(cx.Args[1]);
-        if (kind == Kind.None || (kind > Kind.Not && cx.Level < ClusterLevel.Second))
+        if (kind == Kind.None || (kind > Kind.Not && cx.Level < Since.Redis8Commands))
         {
             cx.Reply.Error(RespError.Syntax);
             return;
