@@ -154,4 +154,7 @@ internal static class Since
     public const int SettingObjections = ClusterLevel.Seventh;
 
     // Level 8
+
+    /// <summary>No limit of size keeps half a script. At <c>maxmemory</c> a script that has begun to write goes on, and a limit that Redis lacks undoes it.</summary>
+    public const int WholeScripts = ClusterLevel.Eighth;
 }
