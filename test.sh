@@ -208,7 +208,7 @@ try_packages() {
     ! wants containers || run_script containers image try_image
     ! wants release || run_script release oldest-sdk tests/systems.sh oldest-sdk
     ! wants release || run_script release later-lmdb tests/systems.sh later-lmdb
-    ! wants release || step release last-release tests/releases/build.sh 1.5.0 || true
+    ! wants release || step release last-release tests/releases/build.sh 1.6.0 || true
 }
 
 run_deployment_tests() {
@@ -218,8 +218,8 @@ run_deployment_tests() {
     ! wants rehearsal || run_tests rehearsal KvNode.Rehearsal KvNode.Rehearsal
     await_started
     if wants release; then
-        KVNODE_RELEASE_1_5_0=$(tests/releases/build.sh 1.5.0) run_tests release KvNode.Crash.Tests.Rollback KvNode.Crash.Tests -class '*.RollbackTests'
-        KVNODE_RELEASE_1_5_0=$(tests/releases/build.sh 1.5.0) run_tests release KvNode.Cluster.Tests.Search KvNode.Cluster.Tests -class '*.SearchModelTests' \
+        KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Crash.Tests.Rollback KvNode.Crash.Tests -class '*.RollbackTests'
+        KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Cluster.Tests.Search KvNode.Cluster.Tests -class '*.SearchModelTests' \
             -class '*.HotKeysTests' -explicit only
     fi
 }

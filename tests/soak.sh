@@ -67,7 +67,7 @@
 #   OperatorDay.OperatorDayTests
 #                     three and five nodes: restored, lost and damaged volumes, and new addresses; the test follows the advice of the logs.
 #                     KVNODE_DAYS=200 runs so many seeds, whatever time they take. Soaks leaves it out
-#   LongTrialTests    distant nodes with TLS, a backup and the scrub: the upgrade from 1.5.0, growth to three shards and back, and faults of all kinds;
+#   LongTrialTests    distant nodes with TLS, a backup and the scrub: the upgrade from 1.6.0, growth to three shards and back, and faults of all kinds;
 #                     no write is lost, and memory, descriptors and files level off. It needs root and eight minutes at least, and is meant for 60.
 #                     It takes KVNODE_FAULTS too, and Soaks leaves it out
 #   EarlierProgramTests
@@ -150,9 +150,9 @@ for class in $classes; do
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)
             KVNODE_RELEASE_1_0_0=$(tests/releases/build.sh 1.0.0)
-            KVNODE_RELEASE_1_4_0=$(tests/releases/build.sh 1.4.0)
             KVNODE_RELEASE_1_5_0=$(tests/releases/build.sh 1.5.0)
-            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_4_0 KVNODE_RELEASE_1_5_0
+            KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0)
+            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_5_0 KVNODE_RELEASE_1_6_0
             ;;
         Model) tests/model/check.sh large || failed+=("$class"); continue ;;
         Image) tests/image.sh || failed+=("$class"); continue ;;
@@ -163,8 +163,8 @@ for class in $classes; do
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         SearchModelTests | HotKeysTests | LongTrialTests)
             project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
-            KVNODE_RELEASE_1_5_0=$(tests/releases/build.sh 1.5.0)
-            export KVNODE_RELEASE_1_5_0
+            KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0)
+            export KVNODE_RELEASE_1_6_0
             ;;
         ArqTests | BalancerTests | SearchApplicationTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;

@@ -39,8 +39,8 @@ public sealed class LongTrialTests : IDisposable
 
     private void Run(Random random)
     {
-        var release = Tool.OfVariable("KVNODE_RELEASE_1_5_0", "release 1.5.0");
-        Assert.Equal("kvnode 1.5.0", Tool.RunOk(release, ["--version"]).Text.TrimEnd());
+        var release = Tool.OfVariable("KVNODE_RELEASE_1_6_0", "release 1.6.0");
+        Assert.Equal("kvnode 1.6.0", Tool.RunOk(release, ["--version"]).Text.TrimEnd());
         _deployment.StartFirst(release);
         _application = new Application(_deployment, random);
         _faults = new Faults(_deployment.Sharded, random);

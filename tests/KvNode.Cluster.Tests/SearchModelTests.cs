@@ -18,7 +18,7 @@ public sealed class SearchModelTests : IDisposable
 
     public SearchModelTests() => _client = new RetryingClient(_cluster);
 
-    private static string LastRelease => Tool.OfVariable("KVNODE_RELEASE_1_5_0", "release 1.5.0");
+    private static string LastRelease => Tool.OfVariable("KVNODE_RELEASE_1_6_0", "release 1.6.0");
 
     public void Dispose()
     {

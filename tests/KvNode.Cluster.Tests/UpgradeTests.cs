@@ -7,7 +7,7 @@ namespace KvNode.Cluster.Tests;
 public sealed class UpgradeTests
 {
     private const int JoinRefused = 76;
-    private const int Level = 7;
+    private const int Level = 8;
     private const int NextLevel = Level + 1;
 
     [Fact]

@@ -8,8 +8,6 @@ namespace KvNode.Crash.Tests;
 /// <summary>Today's program beside those of earlier releases. tests/soak.sh builds them, and runs these tests.</summary>
 public sealed class EarlierProgramTests
 {
-    private const string Last = Seventh;
-
     // The recorded cluster has no keys in it.
     private const int ComparedDatabase = 9;
 

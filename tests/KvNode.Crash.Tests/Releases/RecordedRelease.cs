@@ -15,6 +15,9 @@ internal sealed class RecordedRelease : IDisposable
     public const string Seventh = "1.5.0";
     public const string Eighth = "1.6.0";
 
+    /// <summary>The only release whose nodes can run beside today's.</summary>
+    public const string Last = Eighth;
+
     // The recorded cluster names its members by this port and the addresses 127.27.0.1 to 3. The shards have 1 to 4.
     private const int MemberPort = 14927;
 

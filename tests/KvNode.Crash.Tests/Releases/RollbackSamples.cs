@@ -57,14 +57,16 @@ internal static class RollbackSamples
         ("TS.ADD back:gaps:# 10 1\nTS.ADD back:gaps:# 50 nan\n"
             + "EVAL \"redis.call('SET', KEYS[2], cjson.encode(redis.call('TS.RANGE', KEYS[1], '-', '+', 'AGGREGATION', 'count', 10, 'EMPTY')))\" 2 back:gaps:# back:buckets:#",
             "GET back:buckets:#"),
+        ("RAISEREV 1\nSET back:raised:# value", "GET back:raised:#"),
+        ("CONFIG SET namespace-back 'back:cache:* maxmemory=#0mb policy=allkeys-lru'\nSET back:cache:# value", "CONFIG GET namespace-back\nGET back:cache:#"),
+        ("ACL SETUSER limited# on >password db=0,20 ~back:* +@all work-budget=50 maxclients=20", "ACL GETUSER limited#"),
     ];
 
     /// <summary>Writes of the newest level. Each must fail while the level is held, and succeed afterwards.</summary>
     public static string[] OfNewestLevel { get; } =
     [
-        "RAISEREV 1",
     ];
 
-    /// <summary>Sixty items, which are too long together for a head of cluster level 6.</summary>
+    /// <summary>Sixty items, which are too long together for a head that grows item by item.</summary>
     private static string Words(string form) => string.Join(' ', Enumerable.Range(0, 60).Select(i => form.Replace("{0}", $"{i}", StringComparison.Ordinal)));
 }

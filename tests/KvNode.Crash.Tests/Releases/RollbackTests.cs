@@ -10,8 +10,8 @@ namespace KvNode.Crash.Tests;
 /// <remarks>The tests begin with the release's recorded files, and write <see cref="RollbackSamples"/> in each round.</remarks>
 public sealed class RollbackTests : IDisposable
 {
-    private const string Version = Seventh;
-    private const int Level = ClusterLevel.Minimum;
+    private const string Version = Last;
+    private const int Level = ClusterLevel.Seventh;
 
     private static readonly string[] Hold = ["--hold-cluster-level", $"{Level}"];
 
