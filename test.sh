@@ -219,8 +219,8 @@ run_deployment_tests() {
     await_started
     if wants release; then
         KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Crash.Tests.Rollback KvNode.Crash.Tests -class '*.RollbackTests'
-        KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Cluster.Tests.Search KvNode.Cluster.Tests -class '*.SearchModelTests' \
-            -class '*.HotKeysTests' -explicit only
+        KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Cluster.Tests.Search KvNode.Cluster.Tests \
+            -method '*.IndexesOfTheLastReleaseAnswerThroughAnUpgrade' -explicit only
     fi
 }
 

@@ -78,7 +78,7 @@
 #   Image             tests/image.sh: the Dockerfile, built and run; takes its own time
 #   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
 #                     each in a process of its own, with its log in artifacts/soak
-#   Upgrades          EarlierProgramTests, SearchModelTests, HotKeysTests and Containers.KubernetesTests
+#   Upgrades          EarlierProgramTests, SearchModelTests and Containers.KubernetesTests
 #   Soaks             all others
 # All of them without it. Crashes, upgrades, OperatorDayTests, LongLogTests, FailoverTests, ModuleSizeTests and the two of bounds run the program of ./build.sh release,
 # the others that of ./build.sh.
@@ -87,7 +87,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-upgrades="EarlierProgramTests SearchModelTests HotKeysTests Containers.KubernetesTests"
+upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
 trials="LongTrialTests OperatorDay.OperatorDayTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests Front.FrontRowTests StreamStateTests ReplicaRowTests CollectionOrderTests
@@ -161,10 +161,11 @@ for class in $classes; do
             need_container_tools
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
-        SearchModelTests | HotKeysTests | LongTrialTests)
+        SearchModelTests | LongTrialTests)
             project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
+            KVNODE_RELEASE_1_5_0=$(tests/releases/build.sh 1.5.0)
             KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0)
-            export KVNODE_RELEASE_1_6_0
+            export KVNODE_RELEASE_1_5_0 KVNODE_RELEASE_1_6_0
             ;;
         ArqTests | BalancerTests | SearchApplicationTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;

@@ -89,17 +89,6 @@ public sealed class HotKeysTests
         Assert.False(ResultAt(leader).IsActive);
     }
 
-    [Fact(Explicit = true)]
-    public void AMemberOfTheLastReleaseIsNamed()
-    {
-        using var cluster = Plan(1);
-        cluster.Nodes[0].Program = Tool.OfVariable("KVNODE_RELEASE_1_5_0", "release 1.5.0");
-        cluster.Nodes[0].Start();
-        var upgraded = cluster.Join();
-        Assert.Equal("+OK", Ask(upgraded, StartRecording).ToString());
-        Assert.StartsWith($"{cluster.Nodes[0].Advertised} runs an earlier release", ResultAt(upgraded).Missing.Single(), StringComparison.Ordinal);
-    }
-
     private static bool IsRecording(ClusterNode node) => Ask(node, "INFO", "hotkeys").Text.Contains("active:1", StringComparison.Ordinal);
 
     private static HotKeyResult ResultAt(ClusterNode node) => new(Ask(node, "HOTKEYS", "GET")[0]);

@@ -62,7 +62,7 @@ public sealed class SearchModelTests : IDisposable
         var first = _cluster.Nodes[0];
         var withoutHold = first.Arguments;
         first.Arguments = [.. withoutHold, "--hold-cluster-level", "3"];
-        StartNodes(LastRelease, random);
+        StartNodes(Tool.OfVariable("KVNODE_RELEASE_1_5_0", "release 1.5.0"), random);
         foreach (var node in _cluster.Nodes)
         {
             Assert.Equal(ExitCodes.Success, node.Terminate());

@@ -47,7 +47,7 @@ public sealed class EarlierProgramTests
     /// <summary>The two programs do not talk, so only the side with a quorum serves.</summary>
     [Theory(Explicit = true)]
     [InlineData(Second)]
-    [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void AnOlderClusterCanGoBackUntilAQuorumIsUpgraded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -221,7 +221,7 @@ public sealed class EarlierProgramTests
     {
         using var folder = new TempDirectory("clock");
         var released = new NodeOptions { DataDirectory = folder.Sub("data") };
-        var earlier = released with { Program = ProgramOf(Last), Arguments = ["--hold-cluster-level", $"{ClusterLevel.Fourth}"] };
+        var earlier = released with { Program = ProgramOf(Seventh), Arguments = ["--hold-cluster-level", $"{ClusterLevel.Fourth}"] };
         var faults = new FaultControl(folder, released.DataDirectory);
         faults.Set("clock=+28800");
         using var slot = new NodeSlot(NodeProcess.Start(earlier with { Environment = faults.Environment }));
