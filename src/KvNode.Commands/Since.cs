@@ -19,7 +19,7 @@ internal static class Since
     public const int Redis74Replies = ClusterLevel.Second;
 
     /// <summary>Work is counted while a write runs. Before, a write was refused by an estimate, or stopped at a fixed count.</summary>
-    public const int WorkBudget = ClusterLevel.Second;
+    public const int MeteredWrites = ClusterLevel.Second;
 
     /// <summary>Payloads may have the versions, types and quirks of Redis 8.8, and one that a Redis could misread is not made.</summary>
     public const int Redis88Payloads = ClusterLevel.Second;
@@ -120,7 +120,7 @@ internal static class Since
     public const int StoredIdleDefaults = ClusterLevel.Fifth;
 
     // Level 6
-    public const int ModuleSettings = ClusterLevel.Sixth;
+    public const int ModuleDefaults = ClusterLevel.Sixth;
     public const int CorrectedSeriesRanges = ClusterLevel.Sixth;
 
     /// <summary>The balancer port reaches all shards.</summary>

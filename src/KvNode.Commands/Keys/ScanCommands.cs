@@ -160,7 +160,7 @@ internal static class ScanCommands
         }
 
         var deleted = KeyPattern.MatchesAll(pattern) ? cx.Db.RemoveAll()
-            : cx.Level < Since.WorkBudget ? PatternDeletion.Run(cx.Db, pattern)
+            : cx.Level < Since.MeteredWrites ? PatternDeletion.Run(cx.Db, pattern)
             : cx.Db.RemoveMatching(pattern);
         cx.Db.NameChanges(deleted);
         cx.Reply.Integer(deleted);

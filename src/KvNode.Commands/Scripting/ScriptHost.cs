@@ -134,7 +134,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         var began = Watch.BeginCall(spec!);
         if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default, _level))
         {
-            if (_level < Since.WorkBudget)
+            if (_level < Since.MeteredWrites)
             {
                 RunByEstimate(spec!, args);
             }

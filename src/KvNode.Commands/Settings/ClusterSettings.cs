@@ -52,7 +52,7 @@ internal sealed record ClusterSettings
         ClusterSetting.Number(
             "work-budget", CommandLimits.WorkBudgetMs,
             "Work that one write, script or transaction may do, in about the milliseconds that Redis takes for it. Each also allows 224 KiB of memory.",
-            static settings => settings.WorkBudgetMs, static (settings, value) => settings with { WorkBudgetMs = value }) with { Level = Since.WorkBudget },
+            static settings => settings.WorkBudgetMs, static (settings, value) => settings with { WorkBudgetMs = value }) with { Level = Since.MeteredWrites },
         ClusterSetting.Number(
             "script-steps", CommandLimits.ScriptSteps, "Steps that one script may take. About 100 million take a second.",
             static settings => settings.ScriptSteps, static (settings, value) => settings with { ScriptSteps = value }),

@@ -46,7 +46,7 @@ internal sealed record ModuleSettings
                 static modules => modules.Capacity, static (modules, value) => modules with { Capacity = value }),
             BloomNumber("bf-expansion-factor", 0, ExpansionMax, "The expansion of a new Bloom filter. With 0, no new filter scales.",
                 static modules => modules.Expansion, static (modules, value) => modules with { Expansion = value }),
-        ]).Select(static row => row with { Level = Since.ModuleSettings }),
+        ]).Select(static row => row with { Level = Since.ModuleDefaults }),
     ];
 
     /// <summary>0: samples stay.</summary>
@@ -76,7 +76,7 @@ internal sealed record ModuleSettings
     public static ModuleSettings In(KeyspaceView view, int level)
     {
         using var paused = view.Meter.Pause();
-        return level < Since.ModuleSettings ? Default : ClusterSettings.In(view).Modules;
+        return level < Since.ModuleDefaults ? Default : ClusterSettings.In(view).Modules;
     }
 
     /// <param name="name">In lower case.</param>

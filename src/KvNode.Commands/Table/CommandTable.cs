@@ -169,7 +169,7 @@ internal sealed class CommandTable
     /// <inheritdoc cref="Admit"/>
     public static bool Fits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax, int level = ClusterLevel.OfThisProgram) =>
         FitsLimits(spec, args, reply, valueBytesMax)
-        && ((level < Since.WorkBudget ? spec.Level1.Check ?? spec.Check : spec.Check) is not { } check || check(args, reply));
+        && ((level < Since.MeteredWrites ? spec.Level1.Check ?? spec.Check : spec.Check) is not { } check || check(args, reply));
 
     private static void RefuseUnknown(CommandArgs args, RespWriter reply)
     {

@@ -52,7 +52,7 @@ internal sealed partial class Executor
         }
 
         commands.ScriptBudget.Reset(slot);
-        var hasRefused = level >= Since.WorkBudget
+        var hasRefused = level >= Since.MeteredWrites
             ? RunWithinBudget(commands, count, ref rest, (WriteView)view, replies, level)
             : RunCommands(commands, ref count, ref rest, view, replies, level, budget: default, out _);
         commands.Database = database;

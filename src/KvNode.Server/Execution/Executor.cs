@@ -412,7 +412,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             // Nothing is executed, and no revision is taken.
         }
-        else if (State.Space.IsLimited || (level >= Since.WorkBudget && command.Budget.AppliesTo(args)))
+        else if (State.Space.IsLimited || (level >= Since.MeteredWrites && command.Budget.AppliesTo(args)))
         {
             WriteWithinBudget(command, args, view, replies, level);
         }

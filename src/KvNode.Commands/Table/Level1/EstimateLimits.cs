@@ -10,6 +10,6 @@ internal static class EstimateLimits
 
     /// <summary>False after the error.</summary>
     public static bool ArgumentsFit(CommandSpec spec, CommandArgs args, int level, RespWriter reply) =>
-        args.Count <= WriteArgumentsMax || level >= Since.WorkBudget || !spec.Flags.HasFlag(CommandFlags.Write)
+        args.Count <= WriteArgumentsMax || level >= Since.MeteredWrites || !spec.Flags.HasFlag(CommandFlags.Write)
         || reply.Refuse(RespError.Compose("ERR a write has at most "u8, WriteArgumentsMax, " arguments"u8));
 }

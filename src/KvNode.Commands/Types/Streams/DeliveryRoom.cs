@@ -19,7 +19,7 @@ internal struct DeliveryRoom(int level, MemoryBound memory = default)
     private long _bytes;
     private long _words;
 
-    public readonly bool IsFull => level < Since.WorkBudget
+    public readonly bool IsFull => level < Since.MeteredWrites
         ? _entries >= StreamCaps.DeliveredMax || _bytes >= StreamCaps.DeliveredBytesMax
         : (_entries * EntryBytes) + (_words * WordBytes) + _bytes >= _bytesMax;
 

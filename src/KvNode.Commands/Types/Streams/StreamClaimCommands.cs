@@ -85,7 +85,7 @@ internal static class StreamClaimCommands
         {
             var claims = new Claims(cx.Level, cx.State.EntryMemory) { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
             Begin(ref claims, ref stream, ref group, cx);
-            ClaimFrom(ref stream, ref group, ref claims, first, cx.Level < Since.WorkBudget ? Math.Min(count, StreamCaps.AutoClaimedMax) : count);
+            ClaimFrom(ref stream, ref group, ref claims, first, cx.Level < Since.MeteredWrites ? Math.Min(count, StreamCaps.AutoClaimedMax) : count);
             cx.Db.NameChanges(claims.Count);
             claims.Save(ref stream, ref group);
         }

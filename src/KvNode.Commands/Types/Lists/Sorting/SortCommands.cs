@@ -120,7 +120,7 @@ internal static class SortCommands
             return null;
         }
 
-        if (cx.Level < Since.WorkBudget && Estimate(cx.Args, cx.Db) > WholeLists.SortCostMax)
+        if (cx.Level < Since.MeteredWrites && Estimate(cx.Args, cx.Db) > WholeLists.SortCostMax)
         {
             cx.Reply.Error("ERR there are too many elements to sort"u8);
             return null;
@@ -138,7 +138,7 @@ internal static class SortCommands
         }
 
         // The limit of a reply is a flag of the client's node, so it must not decide what is stored.
-        var bytesMax = cx.Level < Since.WorkBudget ? cx.Reply.BytesMax : ProtocolLimits.ReplyBytesMax;
+        var bytesMax = cx.Level < Since.MeteredWrites ? cx.Reply.BytesMax : ProtocolLimits.ReplyBytesMax;
         var values = new MemberList(ProtocolLimits.ReplyBytesMax, cx.Db.Meter);
         try
         {

@@ -22,7 +22,7 @@ internal static class WholeSets
     /// <summary>False: at this level the members take more than so many bytes. A union counts a member for each set that has it.</summary>
     public static bool Fit(MemberSources sources, int level, long bytesMax, WorkMeter meter)
     {
-        if (level >= Since.WorkBudget)
+        if (level >= Since.MeteredWrites)
         {
             return true;
         }

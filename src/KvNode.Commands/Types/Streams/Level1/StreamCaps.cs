@@ -18,12 +18,12 @@ internal static class StreamCaps
 
     /// <summary>The most entries that XADD or XTRIM removes. A source may never write again, so it has a cap of its own.</summary>
     public static long RemovedAtMost(in WriteContext cx, bool isAdd) =>
-        cx.Level >= Since.WorkBudget ? long.MaxValue
+        cx.Level >= Since.MeteredWrites ? long.MaxValue
         : cx.State.IsReplaying ? cx.State.Level1ReplayTrimMax
         : isAdd ? RemovedByAddMax : RemovedMax;
 
     /// <summary>False after the error: a source has reached its cap, so the cluster must copy all again.</summary>
     public static bool HasRemovedAll(in WriteContext cx, long removed) =>
-        cx.Level >= Since.WorkBudget || removed == 0 || removed < cx.State.Level1ReplayTrimMax
+        cx.Level >= Since.MeteredWrites || removed == 0 || removed < cx.State.Level1ReplayTrimMax
         || cx.Reply.Refuse("ERR a stream loses too many entries at once"u8);
 }
