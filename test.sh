@@ -136,7 +136,6 @@ build_variants() {
     fi
     ! wants cluster KvNode.Cluster.Tests || step build next-program compile_variant NextClusterLevel || return
     ! wants portable || build_portable || return
-    ! wants lint || step lint without-transfer compile_variant WithoutTransfer || true
 }
 
 # Any project that has no other stage tests from inside.

@@ -151,31 +151,4 @@ internal static class TransferLimits
 
     /// <summary>The longest key that a mirror shows.</summary>
     public const int MirrorShownKeyBytesMax = 128;
-
-    /// <summary><c>kvnode restore --into</c> sends a value with a longer payload as commands. So no log entry is long, and other clients hardly wait.</summary>
-    public const int PutBackPayloadBytesMax = 512 * KiB;
-
-    /// <summary>That tool waits for its replies after so many bytes of RESTORE. They are no transaction, so the target lets other clients in between.</summary>
-    public const int PutBackBatchBytes = 1024 * KiB;
-
-    /// <summary>The same after so many keys.</summary>
-    public const int PutBackBatchKeys = 10_000;
-
-    /// <summary>That tool gives up when its target has failed for so long. An election or a hand-over of slots is much shorter.</summary>
-    public const int PutBackPatienceMilliseconds = 60_000;
-
-    /// <summary>The TTL of a temporary key of that tool, which each piece of the value renews. The key outlives a killed run by this time.</summary>
-    public const int PutBackDraftMilliseconds = 2 * PutBackPatienceMilliseconds;
-
-    /// <summary>That tool begins a large value so often if failovers interrupt it, or its temporary key disappears.</summary>
-    public const int PutBackAttemptsMax = 5;
-
-    /// <summary>That tool names so many keys of each outcome.</summary>
-    public const int PutBackShownKeysMax = 5;
-
-    /// <summary>That tool reads the log so often after it has put the keys back, if clients keep writing the keys that it must correct.</summary>
-    public const int PutBackChecksMax = 5;
-
-    /// <summary>The longest key that this tool shows.</summary>
-    public const int PutBackShownKeyBytesMax = 128;
 }

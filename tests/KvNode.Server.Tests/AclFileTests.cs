@@ -2,7 +2,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
-using KvNode.Server.Hosting;
+using KvNode.Server.Configuration;
 using KvNode.Server.Options;
 using KvNode.Testing;
 using Xunit;

@@ -20,7 +20,7 @@ public sealed partial class LayoutTests
         ["src/KvNode.Transfer"] = ["", "*"],
         ["src/KvNode.Shards"] = ["", "*"],
         ["src/KvNode.Archive"] = ["", "Stores", "Format", "Reading", "Writing"],
-        [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Options", "Network", "Front", "Health", "Hosting", "Tools"],
+        [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Options", "Network", "Front", "Health", "Backups", "Configuration", "RedisFiles", "Hosting", "Tools"],
     };
 
     /// <summary>The classes that may exceed <see cref="ClassLinesMax"/>, each up to its own ceiling. This list and its ceilings only shrink.</summary>
@@ -65,11 +65,6 @@ public sealed partial class LayoutTests
         let name = string.Join('.', [Path.GetFileName(project), .. project == Server ? folders.Take(1) : folders])
         where !SourceTree.Read(file).Contains($"namespace {name};", StringComparison.Ordinal)
         select $"{file} belongs to {name}");
-
-    [Fact]
-    public void OnlyTwoListsOfServerNameTransferAndShards() => Assert.Equal(
-        [$"{Server}/Hosting/MemberQuestions.cs", $"{Server}/Hosting/TransferFeatures.cs"],
-        FolderArrows.CodeOf(Server).Where(static pair => NamesTransfer().IsMatch(pair.Value)).Select(static pair => pair.Key).Order(StringComparer.Ordinal));
 
     /// <summary>A part that is looked up by its type is null if somebody forgets it. A required property of <c>NodeControl</c> fails the build.</summary>
     [Fact]
@@ -147,9 +142,6 @@ public sealed partial class LayoutTests
             ? null
             : arrow with { From = string.Join('/', from[..(shared + 1)]), To = string.Join('/', to[..(shared + 1)]) };
     }
-
-    [GeneratedRegex(@"\bKvNode\.(?:Transfer|Shards)\b|\bTransfer\.[A-Z]")]
-    private static partial Regex NamesTransfer();
 
     // Types of a namespace begin and end at the start of a line. A record without a body ends at its semicolon.
     [GeneratedRegex(@"^([a-z]+ )*(class|struct|interface|record) (?<name>[A-Z]\w*)[^;]*?^\{$.*?^\}", RegexOptions.Multiline | RegexOptions.Singleline | RegexOptions.ExplicitCapture)]

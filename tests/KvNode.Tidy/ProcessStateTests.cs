@@ -86,7 +86,7 @@ public sealed class ProcessStateTests
     [InlineData(@"\bDirectory\.CreateDirectory\([^,]*?;|\bFile\.(Create\(|WriteAll|AppendAll|OpenWrite)|(\bFile\.Open\w*|new FileStream)\([^{;]*FileMode\.(\w*Create|Append)", "PrivateFiles")]
     [InlineData(@"GC\.Collect\(|GCSettings|\bMalloc\.", "LargeArrays MemoryWatch KvNodeHost")]
     [InlineData(@"SetEnvironmentVariable|ThreadPool\.Set|PosixSignalRegistration|Libc\.CloseFilesToOthers|Environment\.(Exit|FailFast)\(", "PortableCalls Program KvNodeHost HomeDirectory Keypad SocketEngine")]
-    [InlineData(@"\bConsole\.|new FatalExit", "Daemon FatalExit LogFile LogSink RedisStandIn OpenFiles TransferFeatures FilePart StatusWriter")]
+    [InlineData(@"\bConsole\.|new FatalExit", "Daemon FatalExit LogFile LogSink RedisStandIn OpenFiles FilePart StatusWriter")]
     public void ANodeLeavesItsProcessAlone(string pattern, string exceptions) => SourceTree.ExpectNone(
         SourceTree.Under(["src"], ".cs")
             .Where(static file => !file.Contains("/Tools/", StringComparison.Ordinal) || file.EndsWith("/LibraryEntry.cs", StringComparison.Ordinal))

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Raft;
+using KvNode.Server.Configuration;
 using KvNode.Server.Execution;
 
 namespace KvNode.Server.Hosting;

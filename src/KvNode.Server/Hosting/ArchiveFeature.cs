@@ -4,6 +4,7 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Admin;
+using KvNode.Server.Backups;
 using KvNode.Server.Options;
 using KvNode.Storage;
 

@@ -2,13 +2,13 @@ using System.Net.Sockets;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Commands;
-using KvNode.Commands.Table.Features;
 using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Execution;
 using KvNode.Server.Network;
 using KvNode.Server.Options;
+using KvNode.Server.RedisFiles;
 using KvNode.Storage;
 using KvNode.Storage.Lmdb;
 using KvNode.Storage.Snapshots;
@@ -65,3 +65,6 @@ internal sealed class MomentNotFoundException(string message) : IOException(mess
 
 /// <summary>A backup has only one shard, and its caller may take it for the whole cluster.</summary>
 internal sealed class OneShardException(string message) : IOException(message);
+
+/// <summary>The keys are back, but some of them may lack a client's write or their old content.</summary>
+internal sealed class StaleKeysException(string message) : Exception(message);

@@ -11,6 +11,18 @@ using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Users;
 using KvNode.Search.Indexes;
 using KvNode.Server.Admin;
+using KvNode.Shards.Copy;
+using KvNode.Shards.Leaders;
+using KvNode.Shards.Members;
+using KvNode.Shards.Moves;
+using KvNode.Shards.Overview;
+using KvNode.Shards.Records;
+using KvNode.Shards.Startup;
+using KvNode.Transfer.Codis;
+using KvNode.Transfer.Mirrors;
+using KvNode.Transfer.ReplicaOf;
+using KvNode.Transfer.Replicas;
+using KvNode.Transfer.Sync;
 
 namespace KvNode.Server.Hosting;
 
@@ -35,7 +47,7 @@ internal static class Features
         Feature.Of<ArchiveFeature>(),
         Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table, RevisionCommands.Table),
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },
-        .. TransferFeatures.Moves,
+        Feature.Of<CodisFeature>(),
         Feature.Of(TransactionCommands.Table, PubSubCommands.Table) with { NodeCommands = BarrierCommand.OfNodes },
         Feature.Of<SubscriberCounts>(),
         Feature.Of<SubscribersFeature>(),
@@ -43,7 +55,20 @@ internal static class Features
         Feature.Of(ConnectionCommands.Table),
         Feature.Of<UserDirectory>(),
         Feature.Of(ClientCommands.Table, ServerCommands.Table, ConfigCommands.Table, PersistenceCommands.Table, ReplicationCommands.Table),
-        .. TransferFeatures.Replication,
+        Feature.Of<CopyCheckFeature>(),
+        Feature.Of<ReplicaOfFeature>(),
+        Feature.Of<SyncFeature>(),
+        Feature.Of<ReplicasFeature>(),
+        Feature.Of<MirrorsFeature>(),
+        Feature.Of<RecordsFeature>(),
+        Feature.Of<MembersFeature>(),
+        Feature.Of<MovesFeature>(),
+        Feature.Of<CopyFeature>(),
+        Feature.Of<ScriptRuleFeature>(),
+        Feature.Of<NewShardFeature>(),
+        Feature.Of<StartCheckFeature>(),
+        Feature.Of<LeadersFeature>(),
+        Feature.Of<OverviewFeature>(),
         Feature.Of(ModuleCommands.Table, CommandLogCommands.Table, LatencyCommands.Table, DebugCommands.Table, IntrospectionCommands.Table),
         Feature.Of<HotKeysFeature>(),
         Feature.Of(RaftCommands.Table, MemberCommands.Table, ClusterCommands.Table, SentinelCommands.Table),

@@ -2,13 +2,18 @@ using System.Runtime.InteropServices;
 using KvNode.Commands;
 using KvNode.Native;
 using KvNode.Protocol;
+using KvNode.Server.Configuration;
+using KvNode.Server.Http;
 using KvNode.Server.Options;
+using KvNode.Server.RedisFiles;
 
 namespace KvNode.Server.Hosting;
 
 /// <summary>Runs the program's node, with all that belongs to a process: standard error, signals, systemd and the exit code.</summary>
 internal static class KvNodeHost
 {
+    private static readonly TimeSpan HealthPause = TimeSpan.FromMilliseconds(10);
+
     /// <param name="unknownVariables">See <see cref="CommandLine.UnknownVariables"/>.</param>
     /// <returns>The process's exit code.</returns>
     public static async Task<int> RunAsync(NodeOptions options, RestartSettings kept, string[] unknownVariables)
@@ -37,7 +42,7 @@ internal static class KvNodeHost
         OwnProgram.StopIgnoringHangUp();
         using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Renew);
         var running = runner.RunAsync(OnListening);
-        await (standIn?.AnnounceAsync(runner, running) ?? Task.CompletedTask);
+        await (standIn?.AnnounceAsync(log, running, () => AwaitHealthAsync(runner)) ?? Task.CompletedTask);
         return await running ? ExitCodes.Ok : ExitCodes.Stale;
 
         void OnListening()
@@ -61,5 +66,15 @@ internal static class KvNodeHost
             service.Stopping();
             runner.Stop(signal.Signal.ToString());
         }
+    }
+
+    private static async Task<bool> AwaitHealthAsync(NodeRunner runner)
+    {
+        while (!runner.IsStopping && (runner.Node is not { } node || HealthCheck.Problem(node.Control) is not null))
+        {
+            await Task.Delay(HealthPause);
+        }
+
+        return !runner.IsStopping;
     }
 }

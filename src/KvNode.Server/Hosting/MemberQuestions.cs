@@ -5,20 +5,17 @@ using KvNode.Raft;
 using KvNode.Search.Aggregates;
 using KvNode.Search.Indexes;
 using KvNode.Server.Admin;
+using KvNode.Server.Configuration;
 using KvNode.Server.Execution;
 using KvNode.Server.Health;
-#if !WITHOUT_TRANSFER
 using KvNode.Shards.Moves;
 using KvNode.Shards.Moves.Room;
 using KvNode.Shards.Overview;
 using KvNode.Shards.Records;
 using KvNode.Shards.Startup;
-#endif
 using KvNode.Storage;
-#if !WITHOUT_TRANSFER
 using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.Sync;
-#endif
 
 namespace KvNode.Server.Hosting;
 
@@ -78,14 +75,12 @@ internal static class MemberQuestions
             new(HotKeyMessages.Question, state.Feature<HotKeysFeature>().Answer),
             new(UploadHandOver.Question, _ => archiver?.AnswerHandOver() ?? []),
             new(UploadRequest.Question, argument => UploadRequest.Answer(archiver, argument)),
-#if !WITHOUT_TRANSFER
             new(MirrorCalls.Question, state.Feature<MirrorsFeature>().Calls.Answer),
             new(SyncControl.Question, state.Feature<SyncFeature>().AnswerJob),
             new(MemberRoom.Question, state.Feature<MovesFeature>().AnswerRoom),
             new(MemberProgress.Question, _ => state.Feature<OverviewFeature>().AnswerProgress()),
             new(StartCheck.Question, _ => state.Feature<StartCheckFeature>().AnswerConfirmed()),
             new(MemberStanding.Question, _ => state.Feature<CopyCheckFeature>().AnswerStanding()),
-#endif
         ];
     }
 }

@@ -13,8 +13,12 @@ using KvNode.Raft.Engine;
 using KvNode.Raft.Snapshots;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
+using KvNode.Server.Backups;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
+using KvNode.Shards.Leaders;
+using KvNode.Shards.Members;
+using KvNode.Shards.Overview;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -181,7 +185,11 @@ internal sealed class NodeControl(
     public async ValueTask<AdminOutcome> TransferLeadershipAsync(string? target)
     {
         var outcome = await engine.TransferLeadershipAsync(target);
-        await Task.WhenAll(outcome.Ok ? State.Features.OfType<IChosenLeaders>().Select(feature => feature.KeepLeaderAsync(this)) : []);
+        if (outcome.Ok)
+        {
+            await State.Feature<LeadersFeature>().KeepLeaderAsync(this);
+        }
+
         return outcome;
     }
 

@@ -1,4 +1,5 @@
 using KvNode.Commands.Settings;
+using KvNode.Server.RedisFiles;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,3 +1,5 @@
+using KvNode.Server.Configuration;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>The parts of a <see cref="NodeRunner"/> that each of its nodes uses.</summary>

@@ -1,6 +1,7 @@
 using System.Runtime.ExceptionServices;
 using KvNode.Raft;
 using KvNode.Raft.Identity;
+using KvNode.Server.Configuration;
 using KvNode.Server.Health;
 using KvNode.Server.Options;
 using KvNode.Storage;

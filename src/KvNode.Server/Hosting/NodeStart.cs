@@ -2,7 +2,9 @@ using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
+using KvNode.Server.Configuration;
 using KvNode.Server.Options;
+using KvNode.Server.RedisFiles;
 
 namespace KvNode.Server.Hosting;
 
@@ -38,7 +40,7 @@ internal sealed record NodeStart(NodeOptions Options, TransportSecurity Security
                 throw new TextFileException(objection);
             }
 
-            await volume.LoadAsync(path, isAppendOnly, security.Tls, owner.Stopping);
+            await volume.LoadAsync(path, isAppendOnly, security.Tls, owner.Stopping, FatalExit.NewHandler());
         }
 
         return new NodeStart(options, security, users, volume, owner);

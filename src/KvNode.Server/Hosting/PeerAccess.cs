@@ -3,6 +3,7 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Configuration;
 
 namespace KvNode.Server.Hosting;
 

@@ -2,9 +2,11 @@ using System.Diagnostics;
 using System.Runtime.InteropServices;
 using KvNode.Archive.Writing;
 using KvNode.Server.Admin;
+using KvNode.Server.Backups;
 using KvNode.Server.Health;
 using KvNode.Server.Network;
 using KvNode.Server.Options;
+using KvNode.Server.RedisFiles;
 using KvNode.Server.Upgrade;
 using KvNode.Storage;
 

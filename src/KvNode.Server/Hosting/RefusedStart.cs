@@ -3,6 +3,7 @@ using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
+using KvNode.Server.Backups;
 using KvNode.Server.Options;
 using KvNode.Storage;
 

@@ -1,11 +1,11 @@
 using System.Globalization;
 using System.Text;
 using KvNode.Commands.Clients;
-using KvNode.Commands.Table.Features;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
 using KvNode.Server.Options;
 using KvNode.Server.Sessions;
+using KvNode.Shards.Members;
 
 namespace KvNode.Server.Hosting;
 

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
+using KvNode.Server.Backups;
 using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;

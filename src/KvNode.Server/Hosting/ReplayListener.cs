@@ -3,6 +3,7 @@ using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using KvNode.Server.Network;
 using KvNode.Server.Options;
+using KvNode.Server.RedisFiles;
 
 namespace KvNode.Server.Hosting;
 

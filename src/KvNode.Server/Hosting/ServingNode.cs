@@ -1,10 +1,13 @@
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Raft;
+using KvNode.Server.Configuration;
 using KvNode.Server.Execution;
 using KvNode.Server.Front;
 using KvNode.Server.Health;
+using KvNode.Server.RedisFiles;
 using KvNode.Server.Sessions;
+using KvNode.Shards.Records;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -33,7 +36,7 @@ internal sealed class ServingNode : Node
         var (options, engine, store, log) = (parts.Options, parts.Engine, parts.Store, parts.Logger);
         parts.Features.Open(options.DataDirectory);
         var settings = new SettingsWatch(options, store, parts.Executor.State, log);
-        _lines = new LineWatch(parts);
+        _lines = new LineWatch(options, engine, store, parts.Executor.State, parts.Users, log);
         _admission = new Admission(parts, settings, _lines);
         _settings = new OwnSettings(options, owner.Changes, parts, settings, _lines);
         _stopping = owner.Stopping;
@@ -68,9 +71,9 @@ internal sealed class ServingNode : Node
         await ReplayAsync(loading, _repairOrder.StartEngineAsync);
         Parts.Machine.ScrubApplied = start => _scrub.Steps.Begin(start, isCompared: true);
         report.Write(Parts.Options, Parts.Engine, Parts.Stats, Parts.Machine.HasData);
-        if (await Parts.Volume.ReviewAsync(Parts.Store, Parts.Engine) is { } load)
+        if (await Parts.Volume.ReviewAsync(Parts.Store, Parts.Engine) is (true, var kept))
         {
-            return load;
+            return new NodeEnd.LoadRedisFiles(kept);
         }
 
         var services = Parts.CreateServices(_settings, _admission.Rejoin);
@@ -94,7 +97,7 @@ internal sealed class ServingNode : Node
     {
         if (_fronts is not null)
         {
-            TransferFeatures.AcceptFronts(Control, serve: null);
+            Control.State.Records.ServeFront = null;
             await steps.RunAsync(_fronts.LeaveAsync);
         }
 
@@ -128,9 +131,9 @@ internal sealed class ServingNode : Node
         if (Parts.Options.IsClusterMode)
         {
             _fronts = new Fronts(
-                services, Parts.Clients, Parts.Logger, Parts.Options.ElectionMs, (shard, address, stop) => TransferFeatures.CallFrontAsync(Control, shard, address, stop),
+                services, Parts.Clients, Parts.Logger, Parts.Options.ElectionMs, (shard, address, stop) => FrontCall.OpenAsync(Control, shard, address, stop),
                 Parts.Listeners.SetBalancerOpenAsync);
-            TransferFeatures.AcceptFronts(Control, _fronts.ServeLinkAsync);
+            Control.State.Records.ServeFront = _fronts.ServeLinkAsync;
         }
 
         return _fronts;

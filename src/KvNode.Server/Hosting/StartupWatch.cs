@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Configuration;
 
 namespace KvNode.Server.Hosting;
 

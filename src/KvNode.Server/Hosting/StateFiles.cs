@@ -1,5 +1,6 @@
 using KvNode.Native;
 using KvNode.Raft.Identity;
+using KvNode.Server.Backups;
 using KvNode.Server.Options;
 using KvNode.Storage;
 

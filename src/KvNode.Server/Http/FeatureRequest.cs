@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text;
-using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
+using KvNode.Transfer.Sync.Routes;
 
 namespace KvNode.Server.Http;
 

@@ -1,10 +1,10 @@
 using System.Net;
-using KvNode.Commands.Table.Features;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Http;
 using KvNode.Server.Options;
 using KvNode.Server.Sessions;
+using KvNode.Transfer.Sync;
 
 namespace KvNode.Server.Network;
 
@@ -120,8 +120,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         if (options.SyncHttp is { } syncHttp)
         {
             var gate = GateOf(syncHttp);
-            var routes = services.Node.State.Features.OfType<IHttpRoutes>().SingleOrDefault()
-                ?? throw new IOException("this program has no feature that answers on --sync-http");
+            var routes = services.Node.State.Feature<SyncFeature>();
             await StartWebAsync(syncHttp, context => routes.AnswerAsync(services.Node, new FeatureRequest(context, gate)));
         }
 

@@ -25,7 +25,7 @@ internal sealed class FlagValues(FlagTable flags, FlagSources sources, ParseResu
     {
         var options = ToOptions();
         return options.Problem() is { } problem ? new Invocation.Refuse(problem)
-            : new Invocation.RunNode(RedisFiles.RefuseOwnDump(ClientBuffers.Fit(options, IsSet, sources.File?.OutputLimits)));
+            : new Invocation.RunNode(RedisFileOptions.RefuseOwnDump(ClientBuffers.Fit(options, IsSet, sources.File?.OutputLimits)));
     }
 
     public NodeOptions ToOptions()

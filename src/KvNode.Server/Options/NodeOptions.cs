@@ -286,7 +286,7 @@ internal sealed record NodeOptions
     public WantedSettings Wanted { get; init; } = WantedSettings.None;
 
     /// <summary>The files that a Redis would load in this node's place.</summary>
-    public RedisFiles RedisFiles { get; init; } = RedisFiles.Default;
+    public RedisFileOptions RedisFiles { get; init; } = RedisFileOptions.Default;
 
     /// <summary>The names of Redis's settings that have no effect.</summary>
     public string[] IgnoredSettings { get; init; } = [];

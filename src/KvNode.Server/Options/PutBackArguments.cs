@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
 
 namespace KvNode.Server.Options;

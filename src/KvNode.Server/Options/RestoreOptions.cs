@@ -1,5 +1,4 @@
 using KvNode.Archive.Stores;
-using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 
 namespace KvNode.Server.Options;

@@ -1,6 +1,6 @@
 using KvNode.Commands;
-using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
+using KvNode.Shards.Tool;
 
 namespace KvNode.Server.Options;
 

@@ -1,6 +1,10 @@
 using KvNode.Commands;
+using KvNode.Protocol.Client;
+using KvNode.Server.Configuration;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
+using KvNode.Server.RedisFiles;
+using KvNode.Transfer.Sync.Tools;
 
 namespace KvNode.Server.Tools;
 
@@ -29,12 +33,14 @@ internal static class Application
 
         return line.Parse(arguments) switch
         {
-            Invocation.Sync sync => WithSuggestion(TransferFeatures.Sync(sync.Words, sync.Environment)),
-            Invocation.Compare compare => WithSuggestion(TransferFeatures.Compare(compare.First, compare.Second, compare.IsOneMaster, compare.Password)),
+            Invocation.Sync sync => new SyncCommand(sync.Environment).Read(sync.Words) switch
+            {
+                ({ } options, _) => new Invocation.Tool(() => SyncTool.Run(options)),
+                (_, var problem) => Suggestions.Refuse(problem, arguments, line.Pages),
+            },
+            Invocation.Compare compare => new Invocation.Tool(() => Compare(compare)),
             var other => other,
         };
-
-        Invocation WithSuggestion(Invocation parsed) => parsed is Invocation.Refuse refuse ? Suggestions.Refuse(refuse.Reason, arguments, line.Pages) : parsed;
     }
 
     private static async Task<int> RunAsync(string[] arguments, RestartSettings kept)
@@ -65,6 +71,8 @@ internal static class Application
                 return ClaimTool.Run(claim.DataDirectory, Console.Out);
             case Invocation.SetAside aside:
                 return new SetAsideTool(aside, Console.Out).Run();
+            case Invocation.Restore { Options.PutBack: { } order } undo:
+                return StatusWriter.RunOnConsole(output => PutBackRun.Run(undo.Options, order, output));
             case Invocation.Restore restore:
                 return StatusWriter.RunOnConsole(output => new RestoreTool(restore.Options, output).Run());
             case Invocation.ListLog list:
@@ -98,6 +106,12 @@ internal static class Application
             case var invocation:
                 throw new InvalidOperationException($"no way to run {invocation.GetType().Name}");
         }
+    }
+
+    private static int Compare(Invocation.Compare compare)
+    {
+        var servers = CompareLogins.Complete(ServerAddress.Require(compare.First), ServerAddress.Require(compare.Second), compare.Password);
+        return CompareTool.Run(servers.First, servers.Second, compare.IsOneMaster, Console.Out, Console.Error);
     }
 
     private static int Check(Invocation.Check check, TextWriter output)

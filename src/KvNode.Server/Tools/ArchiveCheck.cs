@@ -6,7 +6,7 @@ using KvNode.Archive.Reading;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Raft.Engine;
-using KvNode.Server.Hosting;
+using KvNode.Server.Backups;
 using KvNode.Server.Options;
 
 namespace KvNode.Server.Tools;

@@ -4,6 +4,7 @@ using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Backups;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 using KvNode.Server.Upgrade;

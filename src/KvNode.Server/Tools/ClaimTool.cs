@@ -1,7 +1,7 @@
 using KvNode.Commands;
 using KvNode.Native;
 using KvNode.Raft.Engine;
-using KvNode.Server.Hosting;
+using KvNode.Shards.Startup;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tools;
@@ -20,7 +20,7 @@ internal static class ClaimTool
         FileOwner.Become(dataDirectory);
         using var dataLock = DirectoryLock.Acquire(dataDirectory);
         var claim = OperatorClaim.Store(dataDirectory);
-        TransferFeatures.NoteClaim(dataDirectory);
+        HomeNote.NoteClaim(dataDirectory);
         if (claim.WasRefused)
         {
             output.WriteLine("this directory is no longer refused as a copy");

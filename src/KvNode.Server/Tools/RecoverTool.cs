@@ -8,11 +8,13 @@ using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
+using KvNode.Server.Backups;
 using KvNode.Server.Execution;
 using KvNode.Server.Health;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 using KvNode.Server.Upgrade;
+using KvNode.Shards.Startup;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tools;
@@ -124,7 +126,7 @@ internal static class RecoverTool
         }
 
         Origin.Write(dataDirectory, found.NewClusterId, found.OldClusterId);
-        TransferFeatures.NoteOriginal(dataDirectory, found.OldClusterId, isInPlace: true);
+        HomeNote.NoteOriginal(dataDirectory, found.OldClusterId, isInPlace: true);
         DataFiles.Delete(dataDirectory, static file => file.Recover == FileEffect.Deletes);
         output.WriteLine($"node {found.NodeId:x16} {(found.OldClusterId == 0 ? "has lost the id of its cluster" : $"was in cluster {found.OldClusterId:x16}")}");
         output.WriteLine($"it is now cluster {found.NewClusterId:x16}, alone");

@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Native;
 using KvNode.Raft;
+using KvNode.Server.Backups;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 using KvNode.Storage;

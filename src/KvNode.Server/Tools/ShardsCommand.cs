@@ -1,8 +1,8 @@
-using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Hosting;
 using KvNode.Server.Options;
+using KvNode.Shards.Overview;
+using KvNode.Shards.Tool;
 
 namespace KvNode.Server.Tools;
 
@@ -23,7 +23,7 @@ internal static class ShardsCommand
 
     private static Invocation ParseCheck(CommandLine line, string[] words) => ShardsArguments.ReadCheck(words, out var order, out var ofCli) is { } problem
         ? new Invocation.Refuse(problem)
-        : ParseReport(line, ofCli, cli => TransferFeatures.CheckShards(order with { Nodes = [cli.Server], Patience = cli.Wait }));
+        : ParseReport(line, ofCli, cli => CheckAction.Run(order with { Nodes = [cli.Server], Patience = cli.Wait }, Console.Out));
 
     private static Invocation ParseAction(CommandLine line, string[] words)
     {
@@ -45,7 +45,7 @@ internal static class ShardsCommand
         }
 
         var order = arguments.Order with { Nodes = LikeFirstUrl(arguments.Addresses, [.. parsed.Cast<Invocation.Cli>().Select(static cli => cli.Server)]) };
-        return new Invocation.Tool(() => TransferFeatures.ChangeShards(order));
+        return new Invocation.Tool(() => new ReshardTool(order, Console.Out, TimeProvider.System).Run(Console.Error));
     }
 
     /// <summary>All nodes will be one cluster, with one authority and the same users. So in <c>add rediss://user:password@A B C</c>, the URL also says how
@@ -96,6 +96,6 @@ internal static class ShardsCommand
         }
 
         return reply.IsError ? throw new IOException($"{cli.Server} does not show its shards: {reply}{(reply.Text.AsSpan().StartsWith("NOAUTH"u8) ? " Set REDISCLI_AUTH." : "")}")
-            : TransferFeatures.PrintShards(reply);
+            : ShardsTool.Print(reply, Console.Out);
     }
 }

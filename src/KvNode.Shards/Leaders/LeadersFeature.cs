@@ -13,7 +13,7 @@ namespace KvNode.Shards.Leaders;
 /// HANDOVER host                         to a successor on that host
 /// CHOSEN                                from a member to its leader, after a client's transfer
 /// </code></remarks>
-internal sealed class LeadersFeature : IFeature, IShardService, IChosenLeaders, IDisposable
+internal sealed class LeadersFeature : IFeature, IShardService, IDisposable
 {
     private const int RoundMilliseconds = 2_000;
 
@@ -69,6 +69,7 @@ internal sealed class LeadersFeature : IFeature, IShardService, IChosenLeaders, 
 
     public void Dispose() => Interlocked.Exchange(ref _round, null)?.Dispose();
 
+    /// <summary>A client's transfer of the lead has succeeded, and this feature must not undo it. Completes when the new leader knows that it was chosen.</summary>
     public async Task KeepLeaderAsync(IFeatureHost host)
     {
         using var patience = new CancellationTokenSource(Successors.SteadyMilliseconds);

@@ -13,7 +13,7 @@ using KvNode.Storage;
 namespace KvNode.Shards.Records;
 
 /// <summary>The shards know each other by their records. The leader keeps the own record true, and has a link to each other shard.</summary>
-internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRestoredShard
+internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
 {
     // The other jobs are links, and have the id of their shard. No shard has these.
     private const ulong OwnRecordJob = 0;
@@ -93,6 +93,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
     /// <summary>Of the last CLUSTER LEAVING; null: there was none. Any thread.</summary>
     public LeavingNotice? Notice { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    /// <summary>Null: the cluster is no shard. Any thread.</summary>
     public ShardStanding? Standing => Map is { HasOthers: true, Own: { } own } map
         ? new(own.Id, [.. map.Others.Keys], [.. map.Forgotten], Array.ConvertAll(own.Members, static member => member.Address), Moves?.SealEpoch ?? 0)
         : null;
@@ -134,11 +135,9 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
         if (Map.HasOthers)
         {
             Change(view, Map with { Intent = null }, SlotTable.In(view)!.WithSuspended(isSuspended: true));
-            cluster.SwitchedOff?.Invoke(IRestoredShard.Suspension);
+            cluster.SwitchedOff?.Invoke(SuspensionSteps.SwitchedOff);
         }
     }
-
-    public IEnumerable<byte[]> FirstWrites(ulong[] forgotten, SlotSet yielded, bool detaches, string? heldBy) => SuspensionSteps.OfRestore(forgotten, yielded, detaches, heldBy);
 
     public void Start(IFeatureHost host, TimeProvider time)
     {

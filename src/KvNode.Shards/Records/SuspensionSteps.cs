@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
@@ -9,6 +10,9 @@ namespace KvNode.Shards.Records;
 /// <summary>The steps of cluster level 3 that decide what becomes of a suspended shard. Each is one entry of the log, and only nodes give them.</summary>
 internal static class SuspensionSteps
 {
+    /// <summary>The words for <see cref="NewCluster.SwitchedOff"/>.</summary>
+    public const string SwitchedOff = "all slots of this shard, until the other shards have answered";
+
     public const string Hold = "SHARD.HOLD";
     public const string Return = "SHARD.RETURN";
     public const string Yield = "SHARD.YIELD";
@@ -23,7 +27,11 @@ internal static class SuspensionSteps
         RecordSteps.Row(Detach, 1, "", "Makes a restored shard a cluster of its own. It serves all slots once its hidden keys are deleted.", GoAlone, Since.SuspendedShards),
     ];
 
-    /// <inheritdoc cref="IRestoredShard.FirstWrites"/>
+    /// <summary>The commands that follow <see cref="NewCluster"/> in a restored shard's first write.</summary>
+    /// <param name="forgotten">Shards that are not restored.</param>
+    /// <param name="yielded">Slots that another restored shard has.</param>
+    /// <param name="detaches">The shard becomes a cluster of its own.</param>
+    /// <param name="heldBy">For people: where the original runs. Null: it is not known to run.</param>
     public static IEnumerable<byte[]> OfRestore(ulong[] forgotten, SlotSet yielded, bool detaches, string? heldBy)
     {
         if (forgotten.Length > 0)

@@ -1,6 +1,5 @@
 using KvNode.Commands;
 using KvNode.Commands.Keys;
-using KvNode.Commands.Table.Features;
 using KvNode.Shards.Overview;
 
 namespace KvNode.Shards.Tool;

@@ -1,4 +1,3 @@
-using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 

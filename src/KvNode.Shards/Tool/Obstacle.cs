@@ -1,4 +1,3 @@
-using KvNode.Commands.Table.Features;
 using KvNode.Shards.Overview;
 
 namespace KvNode.Shards.Tool;

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Text;
-using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Shards.Overview;

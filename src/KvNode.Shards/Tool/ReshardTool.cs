@@ -1,5 +1,4 @@
 using KvNode.Commands;
-using KvNode.Commands.Table.Features;
 
 namespace KvNode.Shards.Tool;
 

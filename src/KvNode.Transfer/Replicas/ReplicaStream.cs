@@ -48,6 +48,9 @@ internal sealed class ReplicaStream : IChangeSink
 
     public StreamTaps Taps { get; } = new();
 
+    /// <inheritdoc cref="StreamTaps.Open"/>
+    public StreamTap? OpenTap(StreamPlace place) => Taps.Open(Backlog, place);
+
     public bool IsOnlyTapped { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Bytes of the stream that the node keeps. Any thread.</summary>

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table.Features;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;

@@ -8,7 +8,7 @@ using KvNode.Transfer.Sync.Routes;
 namespace KvNode.Transfer.Sync;
 
 /// <summary>The leader keeps the syncs of the setting <c>sync-pairs</c> up to date.</summary>
-internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
+internal sealed class SyncFeature : IFeature, ITies
 {
     private const string TieName = "the targets of sync-pairs";
 

@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Tools;
 using Xunit;

@@ -1,5 +1,5 @@
-using KvNode.Server.Hosting;
 using KvNode.Server.Options;
+using KvNode.Server.RedisFiles;
 using Microsoft.Extensions.Time.Testing;
 using Xunit;
 

@@ -3,6 +3,7 @@ using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Replies;
 using KvNode.Search.Aggregates;
 using KvNode.Server.Admin;
+using KvNode.Server.Configuration;
 using KvNode.Server.Execution;
 using KvNode.Server.Health;
 using KvNode.Server.Hosting;

@@ -1,5 +1,5 @@
 using KvNode.Commands;
-using KvNode.Server.Hosting;
+using KvNode.Server.RedisFiles;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 

@@ -1,4 +1,4 @@
-using KvNode.Server.Hosting;
+using KvNode.Server.Backups;
 using KvNode.Transfer.Sync.Tools;
 using Microsoft.Extensions.Time.Testing;
 using Xunit;

@@ -1,6 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Settings;
-using KvNode.Server.Hosting;
+using KvNode.Server.Configuration;
 using KvNode.Server.Options;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;

@@ -2,6 +2,7 @@ using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Raft.Core;
+using KvNode.Server.Backups;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;

@@ -4,6 +4,7 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Backups;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;

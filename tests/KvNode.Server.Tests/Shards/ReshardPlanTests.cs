@@ -1,4 +1,3 @@
-using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Shards.Tool;
 using Xunit;

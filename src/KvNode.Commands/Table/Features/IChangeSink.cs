@@ -17,7 +17,7 @@ internal interface IChangeSink
     /// <summary>The present entry has done what the stream cannot say, or too much. The stream begins anew after it.</summary>
     bool IsBroken { get; }
 
-    /// <summary>Only an <see cref="IStreamTap"/> of a single node reads the stream, and that needs no messages. Any thread.</summary>
+    /// <summary>Only the append-only file of a single node reads the stream, and that needs no messages. Any thread.</summary>
     bool IsOnlyTapped { get; }
 
     /// <summary>The changes that broke the stream are about to be taken back.</summary>

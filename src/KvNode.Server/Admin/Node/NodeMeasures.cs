@@ -1,5 +1,5 @@
 using KvNode.Archive;
-using KvNode.Commands.Table.Features;
+using KvNode.Shards.Overview;
 
 namespace KvNode.Server.Admin;
 

@@ -110,7 +110,7 @@ internal sealed class ConfigFile
     {
         const string OfRedis = ".";
         var isThere = _arguments.NamesRedis && ClusterRecovery.IsNew(own)
-            && (!ClusterRecovery.IsNew(OfRedis) || RedisFiles.Of(_lines, isComplete: true).FindAny(OfRedis) is not null);
+            && (!ClusterRecovery.IsNew(OfRedis) || RedisFileOptions.Of(_lines, isComplete: true).FindAny(OfRedis) is not null);
         return isThere ? OfRedis : own;
     }
 
@@ -138,7 +138,7 @@ internal sealed class ConfigFile
             HasOnlyDefaultsFile = named is null && _hasDefaults,
             AsRedis = _arguments.NamesRedis ? RedisProcessOptions.Of(_lines) : null,
             Export = FindExport(options.DataDirectory),
-            RedisFiles = _hasOnlyFlags && !hasRedisArguments ? options.RedisFiles : RedisFiles.Of(_lines, !_hasOnlyFlags),
+            RedisFiles = _hasOnlyFlags && !hasRedisArguments ? options.RedisFiles : RedisFileOptions.Of(_lines, !_hasOnlyFlags),
             IgnoredSettings = [.. options.IgnoredSettings, .. _listening.Overridden.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],
         };
@@ -179,7 +179,7 @@ internal sealed class ConfigFile
 
     /// <summary>Without the word <c>redis-server</c>, a Redis's settings and its data show that the node has taken its place. Its backup job still copies that data.</summary>
     private bool HasFilesOfRedis(string directory) =>
-        RedisFiles.Of(_lines, isComplete: true).FindAny(directory) is not null || File.Exists(Path.Combine(directory, DataFiles.RedisExported));
+        RedisFileOptions.Of(_lines, isComplete: true).FindAny(directory) is not null || File.Exists(Path.Combine(directory, DataFiles.RedisExported));
 
     private void AddFlag(ConfigLine line, ISetting setting)
     {

@@ -2,6 +2,7 @@ using KvNode.Archive;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Archive.Stores;
+using KvNode.Server.Backups;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 

@@ -1,5 +1,6 @@
 using KvNode.Archive.Format;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Backups;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 using KvNode.Storage.Snapshots;

@@ -1,5 +1,6 @@
 using KvNode.Archive.Reading;
 using KvNode.Raft;
+using KvNode.Server.Backups;
 using KvNode.Server.Hosting;
 
 namespace KvNode.Server.Tools;

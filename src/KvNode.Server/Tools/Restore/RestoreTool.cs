@@ -3,9 +3,10 @@ using KvNode.Archive.Reading;
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Native;
+using KvNode.Server.Backups;
 using KvNode.Server.Execution;
-using KvNode.Server.Hosting;
 using KvNode.Server.Options;
+using KvNode.Shards.Records;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tools;
@@ -25,13 +26,6 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
     /// <returns>The process's exit code.</returns>
     public int Run()
     {
-        if (options.PutBack is { } order)
-        {
-            using var past = new PastState(options, order, output);
-            TransferFeatures.PutBack(order, past, output);
-            return ExitCodes.Ok;
-        }
-
         if (options.IsOfAllShards)
         {
             return new ShardsRestoreTool(options, Time, output).Run();

@@ -1,8 +1,9 @@
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Commands.Table.Shards;
-using KvNode.Server.Hosting;
+using KvNode.Server.Backups;
 using KvNode.Server.Options;
+using KvNode.Shards.Records;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tools;

@@ -11,9 +11,12 @@ using KvNode.Commands.Types;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Backups;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
+using KvNode.Shards.Records;
+using KvNode.Shards.Startup;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tools;
@@ -58,7 +61,7 @@ internal sealed class RestoredState : IDisposable
     public Store Store { get; }
 
     /// <summary>Null: the state is not that of a shard.</summary>
-    public ShardStanding? Standing => ShardFeature?.Standing;
+    public ShardStanding? Standing => _executor.State.Records.Standing;
 
     /// <summary>The slots whose keys this state has. A hand-over that is not over leaves them to its source.</summary>
     public SlotSet Slots => SlotTable.Of(Store) is { } table ? table.SlotsIn(SlotState.Served).Union(table.SlotsIn(SlotState.Sealed)) : SlotSet.All;
@@ -76,8 +79,6 @@ internal sealed class RestoredState : IDisposable
             return () => new RestoredState(options, target, backup: null, output);
         }
     }
-
-    private IRestoredShard? ShardFeature => _executor.State.Features.OfType<IRestoredShard>().SingleOrDefault();
 
     /// <param name="applied">Hears of each entry.</param>
     public void Replay(RestorePlan plan, Action<LoggedEntry>? applied = null)
@@ -128,7 +129,7 @@ internal sealed class RestoredState : IDisposable
         var slots = Slots.Except(yielded);
         var jump = new RevisionJump(nowMs, Math.Max(plan.OldClusterMs, lastMs), plan.History is { } old ? new ClockOffset(old.Clock.OffsetMs) : Store.ClockOffset);
         var heldBy = living is null ? null : living == plan.History?.Id ? string.Join(" or ", shard!.Members) : $"an address of history {living}";
-        List<byte[]> further = shard is null ? [] : [.. ShardFeature!.FirstWrites(forgotten, yielded, _options.Detaches, heldBy)];
+        List<byte[]> further = shard is null ? [] : [.. SuspensionSteps.OfRestore(forgotten, yielded, _options.Detaches, heldBy)];
 
         // The other passwords go with their sync pairs and mirrors. This one needs a command of its own, because logs have NEWCLUSTER with its meaning.
         if (ClusterSettings.Of(Store).ForeignPassword.Length > 0)
@@ -142,12 +143,12 @@ internal sealed class RestoredState : IDisposable
         if (plan.History is { } history)
         {
             Origin.Write(_target.DataDirectory, cluster, history.Id.Cluster);
-            TransferFeatures.NoteOriginal(_target.DataDirectory, history.Id.Cluster, isInPlace: false);
+            HomeNote.NoteOriginal(_target.DataDirectory, history.Id.Cluster, isInPlace: false);
         }
 
         using var report = new StringWriter();
         report.WriteLine($"restored {Store.CountKeys()} keys as they were after entry {last.AppliedIndex}@{last.AppliedTerm}, {Moment.OfState(Store.ClockOffset.ToWall(lastMs))}");
-        switchedOff.Where(text => !_options.Detaches || text != IRestoredShard.Suspension).ToList().ForEach(text => report.WriteLine($"switched off: {text}"));
+        switchedOff.Where(text => !_options.Detaches || text != SuspensionSteps.SwitchedOff).ToList().ForEach(text => report.WriteLine($"switched off: {text}"));
         if (shard is not null)
         {
             var name = $"shard {shard.Id:x16} with {(slots.IsEmpty ? "no slots" : $"slots {slots}")}";

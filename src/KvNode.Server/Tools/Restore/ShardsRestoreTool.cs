@@ -5,6 +5,7 @@ using KvNode.Archive.Reading;
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Native;
+using KvNode.Server.Backups;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 
