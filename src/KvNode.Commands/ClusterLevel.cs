@@ -1,3 +1,5 @@
+using KvNode.Storage;
+
 namespace KvNode.Commands;
 
 /// <summary>
@@ -44,4 +46,8 @@ internal static class ClusterLevel
     public const int Minimum = Sixth;
 
     private const int Newest = Eighth;
+
+    /// <summary>The forms in which a cluster of this level stores its data.</summary>
+    public static StoredForms FormsAt(int level) => new(
+        level >= Since.InlineItemsAndChunks, level >= Since.CompressedValues, level >= Since.ExpiryChecksums, level >= Since.CompactCollections);
 }

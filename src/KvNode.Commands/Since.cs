@@ -130,12 +130,13 @@ internal static class Since
     public const int RightsToUnnamedKeys = ClusterLevel.Sixth;
 
     // Level 7
+    public const int CompactCollections = ClusterLevel.Seventh;
     public const int DrawsByLookup = ClusterLevel.Seventh;
     public const int RaiseRevision = ClusterLevel.Seventh;
     public const int HotKeys = ClusterLevel.Seventh;
     public const int LeavingNotice = ClusterLevel.Seventh;
 
-    /// <summary>Lists may be stored in blocks, and larger collections in one record.</summary>
+    /// <summary>LINSERT and LREM pay for the neighbors of a change, and not for the shorter side of the list.</summary>
     public const int ListBlocks = ClusterLevel.Seventh;
 
     /// <summary>Namespaces, acl-strict-keyspace, rights to prefixes, and the ACL rules for databases and limits.</summary>

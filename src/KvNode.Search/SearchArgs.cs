@@ -63,7 +63,7 @@ internal sealed class SearchArgs(byte[][] words, int at, int level = ClusterLeve
     }
 
     /// <summary>Refuses an option of a definition in an entry below cluster level 4.</summary>
-    public void RequireFourthLevel(string option)
+    public void RequireSearchOptions(string option)
     {
         if (level < Since.SearchOptions)
         {

@@ -146,7 +146,7 @@ public sealed class InlineItemsTests : IDisposable
     {
         Write(view =>
         {
-            view.UsesSeventhLevelForms = isSeventhLevel;
+            view.Forms = view.Forms with { CompactCollections = isSeventhLevel };
             SetWithTime(view, "map", "b", timeMs: 0x77, ("b", "2"), ("a", "1"));
         });
         using var target = Open("other");
@@ -184,7 +184,7 @@ public sealed class InlineItemsTests : IDisposable
         {
             store.Write(view =>
             {
-                view.UsesSecondLevelForms = isSecondLevel;
+                view.Forms = view.Forms with { InlineItemsAndChunks = isSecondLevel };
                 Set(view, "map", ("a", "1"));
             });
             store.Checkpoint();
@@ -210,7 +210,7 @@ public sealed class InlineItemsTests : IDisposable
         {
             store.Write(view =>
             {
-                view.UsesSecondLevelForms = false;
+                view.Forms = view.Forms with { InlineItemsAndChunks = false };
                 Set(view, "map", ("a", "1"));
                 Assert.True(view.TryGetInfo("map"u8, out var info));
                 var items = new Collection(view, "map"u8, info.Kind);
@@ -407,14 +407,14 @@ public sealed class InlineItemsTests : IDisposable
 
     private void Write(Action<WriteView> write) => _store.Write(view =>
     {
-        view.UsesSecondLevelForms = true;
+        view.Forms = view.Forms with { InlineItemsAndChunks = true };
         view.BeginCommand();
         write(view);
     });
 
     private void WriteAtLevel7(Action<WriteView> write) => Write(view =>
     {
-        view.UsesSeventhLevelForms = true;
+        view.Forms = view.Forms with { CompactCollections = true };
         write(view);
     });
 
@@ -423,7 +423,8 @@ public sealed class InlineItemsTests : IDisposable
         using var view = _store.OpenView();
         var header = new SnapshotHeader(view.Index, view.Term, view.ClockMs, view.Revision, []);
         using var stream = new SnapshotStream(header, new StoreRecordSource(view));
-        using var install = StoreInstall.Begin(target, NamedState.Manifest(header) with { UsesSecondLevelForms = isSecondLevel, UsesSeventhLevelForms = isSeventhLevel });
+        var forms = new StoredForms { InlineItemsAndChunks = isSecondLevel, CompactCollections = isSeventhLevel };
+        using var install = StoreInstall.Begin(target, NamedState.Manifest(header) with { Forms = forms });
         NamedState.Feed(install, SnapshotSupport.ReadAll(stream, 1000));
         install.Commit();
     }

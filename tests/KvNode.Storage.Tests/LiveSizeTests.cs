@@ -310,7 +310,7 @@ public sealed class LiveSizeTests : IDisposable
     {
         using var batch = new TestBatch(store, index);
         var view = batch.View;
-        view.UsesSecondLevelForms = true;
+        view.Forms = view.Forms with { InlineItemsAndChunks = true };
         view.AdvanceClock(view.ClockMs + random.Next(20));
         for (var commands = random.Next(1, 8); commands > 0; commands--)
         {

@@ -160,7 +160,7 @@ public sealed class RangeTombstoneModelTests : IDisposable
     {
         using var batch = new TestBatch(store, index);
         var view = batch.View;
-        view.UsesSecondLevelForms = random.Next(2) == 0;
+        view.Forms = view.Forms with { InlineItemsAndChunks = random.Next(2) == 0 };
         view.AdvanceClock(view.ClockMs + random.Next(3));
         for (var commands = random.Next(1, 5); commands > 0; commands--)
         {

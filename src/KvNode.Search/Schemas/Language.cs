@@ -78,7 +78,7 @@ internal sealed class Language
         var language = Array.Find(All, known => Ascii.EqualsIgnoreCase(known.Name, name)) ?? throw SearchException.Lacks($"the language {name}");
         if (language != English)
         {
-            args.RequireFourthLevel($"the language {name}");
+            args.RequireSearchOptions($"the language {name}");
         }
 
         return language;

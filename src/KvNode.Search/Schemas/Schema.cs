@@ -186,7 +186,7 @@ internal sealed class Schema
                 NamesLanguage = true;
                 break;
             case "FILTER":
-                args.RequireFourthLevel(option);
+                args.RequireSearchOptions(option);
                 Filter = args.Bytes();
                 break;
             case "SKIPINITIALSCAN":

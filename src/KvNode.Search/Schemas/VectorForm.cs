@@ -45,7 +45,7 @@ internal sealed class VectorForm
         var algorithm = args.Option();
         if (algorithm == Vamana)
         {
-            args.RequireFourthLevel(Vamana);
+            args.RequireSearchOptions(Vamana);
         }
         else if (algorithm is not (Flat or Hnsw))
         {

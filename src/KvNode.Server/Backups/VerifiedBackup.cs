@@ -48,10 +48,7 @@ internal sealed class VerifiedBackup
             Index = header.Index,
             Term = header.Term,
             EngineState = engineState,
-            UsesSecondLevelForms = level >= Since.InlineItemsAndChunks,
-            UsesFourthLevelForms = level >= Since.CompressedValues,
-            UsesFifthLevelForms = level >= Since.ExpiryChecksums,
-            UsesSeventhLevelForms = level >= Since.ListBlocks,
+            Forms = ClusterLevel.FormsAt(level),
             TakesFirstFormat = true,
         };
         (ClockMs, Steps) = (header.ClockMs, CommittedLog.StepsIn(engineState));

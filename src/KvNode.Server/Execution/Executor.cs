@@ -176,10 +176,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var header = EntryHeader.Read(payload);
         (State.EntryTimeMs, State.EntryLevel, State.EntryMemory) = (stamp.TimeMs, stamp.Level, new MemoryBound(stamp.Memory.MiB));
-        view.UsesSecondLevelForms = stamp.Level >= Since.InlineItemsAndChunks;
-        view.UsesFourthLevelForms = stamp.Level >= Since.CompressedValues;
-        view.UsesFifthLevelForms = stamp.Level >= Since.ExpiryChecksums;
-        view.UsesSeventhLevelForms = stamp.Level >= Since.ListBlocks;
+        view.Forms = ClusterLevel.FormsAt(stamp.Level);
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);

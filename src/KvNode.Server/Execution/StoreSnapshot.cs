@@ -63,10 +63,7 @@ internal sealed class StoreRestore(StoreInstall install, Action installed) : ISn
             Index = meta.Position.Index,
             Term = meta.Position.Term,
             EngineState = meta.EngineState,
-            UsesSecondLevelForms = meta.Level >= Since.InlineItemsAndChunks,
-            UsesFourthLevelForms = meta.Level >= Since.CompressedValues,
-            UsesFifthLevelForms = meta.Level >= Since.ExpiryChecksums,
-            UsesSeventhLevelForms = meta.Level >= Since.ListBlocks,
+            Forms = ClusterLevel.FormsAt(meta.Level),
         };
         return new StoreRestore(StoreInstall.Begin(store, manifest), installed);
     }

@@ -208,9 +208,9 @@ public sealed class StoreInstall : IDisposable
         using var reader = new SnapshotReader(_pipe.Reader.AsStream(), _store.Layouts);
         CheckHeader(reader.Header);
         _disk = DiskKeyspace.Open(_directory, _diskOptions);
-        _disk.UsesFifthLevelForms = _manifest.UsesFifthLevelForms;
+        _disk.UsesExpiryChecksums = _manifest.Forms.ExpiryChecksums;
         using var writer = new InstallWriter(_disk, () => CommitFailpoint?.Invoke());
-        _compressor = _manifest.UsesFourthLevelForms && _store.Options.Compresses ? new ValueCompressor(level => _level = level, _disk.Map.PageBytes) : null;
+        _compressor = _manifest.Forms.CompressedValues && _store.Options.Compresses ? new ValueCompressor(level => _level = level, _disk.Map.PageBytes) : null;
         while (reader.MoveNext())
         {
             LoadKey(reader, writer);
@@ -313,7 +313,7 @@ public sealed class StoreInstall : IDisposable
     /// <summary>A string goes into chunks if it is long, or if its zeros would take room that they do not take at the sender.</summary>
     private void LoadString(SnapshotReader reader, InstallWriter writer, int table)
     {
-        var mayChunk = _manifest.UsesSecondLevelForms && table != Tables.Replicated;
+        var mayChunk = _manifest.Forms.InlineItemsAndChunks && table != Tables.Replicated;
         if (mayChunk && reader.ValueLength > StoreLimits.WholeStringBytesMax)
         {
             LoadChunks(reader, writer, table, default);
@@ -360,8 +360,8 @@ public sealed class StoreInstall : IDisposable
 
     private void LoadItems(SnapshotReader reader, InstallWriter writer, int table)
     {
-        var inline = new InlineItems(reader.Layout, _draft.Begin(InlineItems.RoomOf(reader.Layout, reader.Key, reader.Order, _manifest.UsesSeventhLevelForms)));
-        var mayBeInline = _manifest.UsesSecondLevelForms && InlineItems.AreAllowed(reader.Layout, reader.Database, _manifest.UsesSeventhLevelForms)
+        var inline = new InlineItems(reader.Layout, _draft.Begin(InlineItems.RoomOf(reader.Layout, reader.Key, reader.Order, _manifest.Forms.CompactCollections)));
+        var mayBeInline = _manifest.Forms.InlineItemsAndChunks && InlineItems.AreAllowed(reader.Layout, reader.Database, _manifest.Forms.CompactCollections)
             && reader.ItemCount <= StoreLimits.WholeInlineItemsMax;
         var hasItem = TryReadItem(reader, out var value);
         while (hasItem && mayBeInline && TryAdd(ref inline, reader, value))
@@ -386,7 +386,7 @@ public sealed class StoreInstall : IDisposable
         // Ids and names ascend, so the table of items is filled from front to back.
         var id = _nextCollectionId++;
         var (info, count, firstKind) = (reader.Info, reader.ItemCount, (byte)reader.Layout.ItemKinds[0]);
-        var list = _manifest.UsesSeventhLevelForms && info.Kind == ValueLayout.ListTag ? BeginList(writer, reader.Metadata) : null;
+        var list = _manifest.Forms.CompactCollections && info.Kind == ValueLayout.ListTag ? BeginList(writer, reader.Metadata) : null;
         _itemsSize = default;
         for (_taken.Open(inline, firstKind, default); _taken.MoveNext();)
         {

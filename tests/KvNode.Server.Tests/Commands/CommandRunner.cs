@@ -198,8 +198,8 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
 
     private void RunWrite(WriteCommand command, CommandArgs args, WriteView db, RespWriter reply)
     {
-        (db.UsesSecondLevelForms, reply.FollowsRedis70) = (Level >= ClusterLevel.Second, Level < ClusterLevel.Second);
-        db.UsesSeventhLevelForms = Level >= ClusterLevel.Seventh;
+        reply.FollowsRedis70 = Level < ClusterLevel.Second;
+        db.Forms = ClusterLevel.FormsAt(Level) with { CompressedValues = false, ExpiryChecksums = false };
         var write = new WriteContext(args, db, reply) { Channels = new Channels(), State = _state, Level = Level };
         if (Level < ClusterLevel.Second || !command.Budget.AppliesTo(args))
         {

@@ -171,8 +171,7 @@ public sealed partial class InlineFormTests
             using var changes = new ChangeWriter();
             var view = batch.View;
             view.AdvanceClock(view.ClockMs + 1);
-            view.UsesSecondLevelForms = isInline;
-            view.UsesSeventhLevelForms = IsOfSeventhLevel;
+            view.Forms = view.Forms with { InlineItemsAndChunks = isInline, CompactCollections = IsOfSeventhLevel };
 
             // New collections get Redis's order for half of the time.
             view.KeepsOrder = Level >= ClusterLevel.Seventh && view.ClockMs / 50 % 2 == 1;
@@ -190,7 +189,8 @@ public sealed partial class InlineFormTests
             using var view = source.Store.OpenView();
             var header = new SnapshotHeader(view.Index, view.Term, view.ClockMs, view.Revision, []);
             using var stream = new SnapshotStream(header, new StoreRecordSource(view));
-            using var install = StoreInstall.Begin(Store, NamedState.Manifest(header) with { UsesSecondLevelForms = isInline, UsesSeventhLevelForms = IsOfSeventhLevel });
+            var forms = new StoredForms { InlineItemsAndChunks = isInline, CompactCollections = IsOfSeventhLevel };
+            using var install = StoreInstall.Begin(Store, NamedState.Manifest(header) with { Forms = forms });
             NamedState.Feed(install, SnapshotSupport.ReadAll(stream, 1000));
             install.Commit();
         }

@@ -152,7 +152,7 @@ internal sealed class SizedKeyspace : IDisposable
 
     public void Write(params string[] lines) => _store.Write(db =>
     {
-        (db.UsesSecondLevelForms, db.UsesSeventhLevelForms) = (true, true);
+        db.Forms = new() { InlineItemsAndChunks = true, CompactCollections = true };
         foreach (var line in lines)
         {
             var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
@@ -186,7 +186,8 @@ internal sealed class SizedKeyspace : IDisposable
         _store.Write(db =>
         {
             var mark = db.Mark();
-            (db.UsesSecondLevelForms, db.UsesSeventhLevelForms, db.IsWriting) = (true, true, true);
+            db.Forms = new() { InlineItemsAndChunks = true, CompactCollections = true };
+            db.IsWriting = true;
             _state.Indexes.Watch(db, _channels.Events);
             cost = Count(CommandReader.Parse(raw), db);
             (db.IsWriting, db.KeyWatcher) = (false, null);

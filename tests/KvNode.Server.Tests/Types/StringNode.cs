@@ -53,10 +53,8 @@ internal sealed class StringNode : IDisposable
     {
         var view = _batch ??= Store.BeginBatch();
         view.AdvanceClock(_clockMs);
-        (view.UsesSecondLevelForms, view.ValueWatcher) = (level >= ClusterLevel.Second, _changes);
-        view.UsesFourthLevelForms = level >= ClusterLevel.Fourth;
-        view.UsesFifthLevelForms = level >= ClusterLevel.Fifth;
-        view.UsesSeventhLevelForms = level >= ClusterLevel.Seventh;
+        view.ValueWatcher = _changes;
+        view.Forms = ClusterLevel.FormsAt(level);
         var (raw, ranges) = Wire.Encode(words);
         var args = new CommandArgs(raw, ranges);
         using var reply = new RespWriter();
@@ -140,10 +138,7 @@ internal sealed class StringNode : IDisposable
             Index = ++_index,
             Term = 1,
             EngineState = default,
-            UsesSecondLevelForms = level >= ClusterLevel.Second,
-            UsesFourthLevelForms = level >= ClusterLevel.Fourth,
-            UsesFifthLevelForms = level >= ClusterLevel.Fifth,
-            UsesSeventhLevelForms = level >= ClusterLevel.Seventh,
+            Forms = ClusterLevel.FormsAt(level),
         });
         install.Write(file);
         install.Commit();

@@ -139,7 +139,7 @@ internal static class TypedCommands
         var random = new Random(seed);
         using var batch = new TestBatch(store, index);
         var view = batch.View;
-        view.UsesSeventhLevelForms = index % 4 != 0;
+        view.Forms = view.Forms with { CompactCollections = index % 4 != 0 };
         view.AdvanceClock(view.ClockMs + random.Next(100));
         for (var commands = random.Next(1, 60); commands > 0; commands--)
         {

@@ -95,7 +95,7 @@ public sealed class ExpiryIndexTests : IDisposable
             {
                 var view = store.BeginBatch();
                 view.AdvanceClock(StartMs);
-                view.UsesFifthLevelForms = hasChecksums;
+                view.Forms = view.Forms with { ExpiryChecksums = hasChecksums };
                 for (var i = 0; i < Keys; i++)
                 {
                     view.SetString(KeyOf(i), "value"u8, TimeOf(i) + round);

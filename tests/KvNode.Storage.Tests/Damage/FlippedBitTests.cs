@@ -507,7 +507,7 @@ public sealed class FlippedBitTests : IDisposable
     {
         var (data, places) = FlushMore(view =>
         {
-            view.UsesFifthLevelForms = hasChecksum;
+            view.Forms = view.Forms with { ExpiryChecksums = hasChecksum };
             view.SetString("soon"u8, "1"u8, StartMs + 10);
         });
         var entry = places.First(static place => place.Kind == "e leaf key");

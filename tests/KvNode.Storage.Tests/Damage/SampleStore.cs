@@ -59,7 +59,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
         for (var round = 1; round <= (int)FilledIndex; round++)
         {
             var view = Begin(store, StartMs);
-            view.UsesFifthLevelForms = round > 1;
+            view.Forms = view.Forms with { ExpiryChecksums = round > 1 };
             foreach (var database in Databases)
             {
                 view.Database = database;
@@ -153,10 +153,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
     {
         var view = store.BeginBatch();
         view.AdvanceClock(clockMs);
-        view.UsesSecondLevelForms = true;
-        view.UsesFourthLevelForms = true;
-        view.UsesFifthLevelForms = true;
-        view.UsesSeventhLevelForms = true;
+        view.Forms = view.Forms with { InlineItemsAndChunks = true, CompressedValues = true, ExpiryChecksums = true, CompactCollections = true };
         return view;
     }
 

@@ -71,7 +71,7 @@ internal sealed class StringType() : PlainType(ItemParts.Value, (0, RdbForm.Stri
     public override void Rewrite(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink)
     {
         var text = TextOf(db, key);
-        if (text.Length > sink.StringBytesMax && db is not WriteView { UsesSecondLevelForms: false })
+        if (text.Length > sink.StringBytesMax && db is not WriteView { Forms.InlineItemsAndChunks: false })
         {
             BeginZeros(key, text.Length, sink);
             var buffer = BufferPool.Rent<byte>(CommandLimits.StringPieceBytes);

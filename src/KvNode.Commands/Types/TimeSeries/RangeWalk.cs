@@ -38,7 +38,7 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
 
     /// <summary>Scripts below cluster level 6 keep the results of release 1.4.0. There a filter does not drop a neighbor outside the range, and an empty
     /// bucket needs a number on both sides.</summary>
-    private bool IsOfFifthLevel => query.Level < Since.CorrectedSeriesRanges;
+    private bool HasUncorrectedResults => query.Level < Since.CorrectedSeriesRanges;
 
     /// <summary>EMPTY would make more buckets than a reply may have.</summary>
     public bool HasTooManyBuckets()
@@ -154,7 +154,7 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
             return null;
         }
 
-        if (IsOfFifthLevel)
+        if (HasUncorrectedResults)
         {
             return db.Series(key).NearestNumber(isEarlier ? query.From - 1 : query.To + 1, isEarlier);
         }
@@ -287,7 +287,7 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
     /// <summary>Ends the bucket in hand, and gives those without samples between it and the next. At an end of the range these need a number on both sides.</summary>
     private IEnumerable<long> Close(Int128 start, Int128 step, Int128 next, Sample? before, Sample? after, bool hasNextSamples)
     {
-        var isBetweenSamples = _hasSamples && hasNextSamples && !IsOfFifthLevel;
+        var isBetweenSamples = _hasSamples && hasNextSamples && !HasUncorrectedResults;
         var isBetweenNumbers = before is not null && after is not null;
         if (_hasCounted || (_hasSamples && query.WantsEmpty))
         {
@@ -334,7 +334,7 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
                 _bucket[i].Add(Aggregator.Last, repeated);
             }
 
-            if (_kinds[i] == Aggregator.Twa && _bucket[i].Count == 0 && !IsOfFifthLevel && (before ?? after) is { } only)
+            if (_kinds[i] == Aggregator.Twa && _bucket[i].Count == 0 && !HasUncorrectedResults && (before ?? after) is { } only)
             {
                 Extend(ref _bucket[i], start, only, isEarlier: earlier is not null);
             }

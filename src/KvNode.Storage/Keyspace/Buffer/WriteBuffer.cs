@@ -79,8 +79,8 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Its flush compresses values. The writer sets it.</summary>
     public bool Compresses { get; set; }
 
-    /// <inheritdoc cref="WriteView.UsesFifthLevelForms"/>
-    public bool UsesFifthLevelForms { get; set; }
+    /// <inheritdoc cref="StoredForms.ExpiryChecksums"/>
+    public bool UsesExpiryChecksums { get; set; }
 
     public CollectionNotes Notes { get; init; } = new();
 

@@ -87,8 +87,8 @@ internal sealed class DiskKeyspace : IDisposable
         }
     }
 
-    /// <inheritdoc cref="WriteView.UsesFifthLevelForms"/>
-    public bool UsesFifthLevelForms { get; set; }
+    /// <inheritdoc cref="StoredForms.ExpiryChecksums"/>
+    public bool UsesExpiryChecksums { get; set; }
 
     public FileId? DataFileId { get; }
 

@@ -110,7 +110,7 @@ internal sealed partial class DiskWriter : IDisposable
     /// <summary>Stores a record of the index of expiry, or of <c>TimedIndex</c>. See <see cref="ExpiryRecord"/>.</summary>
     public void PutIndexed(int table, ReadOnlySpan<byte> key)
     {
-        if (table == Tables.Items || _owner.UsesFifthLevelForms)
+        if (table == Tables.Items || _owner.UsesExpiryChecksums)
         {
             PutStored(table, key, default);
         }

@@ -52,7 +52,7 @@ internal sealed class RottenRecords(DiskKeyspace disk, ReadVerifier verifier)
         {
             _ = writer.DeleteSystem(Layout.DoubtsKey);
         }
-        else if (verifier.Doubts is { } doubts && disk.UsesFifthLevelForms)
+        else if (verifier.Doubts is { } doubts && disk.UsesExpiryChecksums)
         {
             writer.PutSealed(Layout.DoubtsKey, doubts.Encode());
         }

@@ -737,7 +737,7 @@ internal sealed class Flusher
         var state = sealedState.State;
         var disk = _published.Layers.Disk;
         var run = new FlushRun(this, _bufferSize, _options, disk, buffer?.Bytes ?? 0);
-        disk.UsesFifthLevelForms |= buffer is { UsesFifthLevelForms: true };
+        disk.UsesExpiryChecksums |= buffer is { UsesExpiryChecksums: true };
         var writer = disk.BeginFlush();
         try
         {

@@ -10,17 +10,8 @@ public sealed record InstallManifest
     /// <summary>The consensus engine's own bytes as of that entry.</summary>
     public required ReadOnlyMemory<byte> EngineState { get; init; }
 
-    /// <inheritdoc cref="WriteView.UsesSecondLevelForms"/>
-    public bool UsesSecondLevelForms { get; init; }
-
-    /// <inheritdoc cref="WriteView.UsesFourthLevelForms"/>
-    public bool UsesFourthLevelForms { get; init; }
-
-    /// <inheritdoc cref="WriteView.UsesFifthLevelForms"/>
-    public bool UsesFifthLevelForms { get; init; }
-
-    /// <inheritdoc cref="WriteView.UsesSeventhLevelForms"/>
-    public bool UsesSeventhLevelForms { get; init; }
+    /// <summary>The forms that the level of the state allows.</summary>
+    public StoredForms Forms { get; init; }
 
     /// <summary>The bytes may be a backup of release 0.1.0. <see cref="EngineState"/> then takes the place of the engine's bytes in it.</summary>
     public bool TakesFirstFormat { get; init; }

@@ -434,7 +434,7 @@ public ref struct Collection
         }
 
         var writer = Writer();
-        if (writer.UsesSecondLevelForms && InlineItems.AreAllowed(_layout, Database, writer.UsesSeventhLevelForms))
+        if (writer.Forms.InlineItemsAndChunks && InlineItems.AreAllowed(_layout, Database, writer.Forms.CompactCollections))
         {
             _inline = new InlineItems(_layout, writer.Drafts.Rent(InlineRoom(writer)));
         }
@@ -458,7 +458,7 @@ public ref struct Collection
     {
         var writer = Writer();
         var layout = _view.Layouts[times is null ? _layout.PlainTag : ItemTimes.Tag];
-        if (!(HasTimes || writer.UsesSeventhLevelForms) || !TryDraft(writer) || !_inline.TryChangeLayout(layout))
+        if (!(HasTimes || writer.Forms.CompactCollections) || !TryDraft(writer) || !_inline.TryChangeLayout(layout))
         {
             MoveToRecords(writer);
         }
@@ -628,7 +628,7 @@ public ref struct Collection
         return items;
     }
 
-    private readonly int InlineRoom(WriteView writer) => InlineItems.RoomOf(_layout, _key, Order, writer.UsesSeventhLevelForms);
+    private readonly int InlineRoom(WriteView writer) => InlineItems.RoomOf(_layout, _key, Order, writer.Forms.CompactCollections);
 
     /// <summary>Prepares a change of inline items.</summary>
     /// <returns>False when the change is for records.</returns>

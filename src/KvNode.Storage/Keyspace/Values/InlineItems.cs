@@ -73,11 +73,11 @@ internal struct InlineItems
     private readonly InlineIndex? Index => _index is { } index && index.Version == _indexVersion ? index : null;
 
     /// <summary>A new collection may begin with inline items. The system database is left out: features open a key there twice at a time.</summary>
-    public static bool AreAllowed(ValueLayout layout, int database, bool usesSeventhLevelForms) =>
-        layout.Packing != ItemPacking.None && (layout.Packing != ItemPacking.Timed || usesSeventhLevelForms) && database != KeyspaceView.SystemDatabase;
+    public static bool AreAllowed(ValueLayout layout, int database, bool isCompact) =>
+        layout.Packing != ItemPacking.None && (layout.Packing != ItemPacking.Timed || isCompact) && database != KeyspaceView.SystemDatabase;
 
     /// <summary>The most bytes of entries and times that the head of a key may get.</summary>
-    public static int RoomOf(ValueLayout layout, ReadOnlySpan<byte> key, ReadOnlySpan<byte> order, bool usesSeventhLevelForms) => usesSeventhLevelForms
+    public static int RoomOf(ValueLayout layout, ReadOnlySpan<byte> key, ReadOnlySpan<byte> order, bool isCompact) => isCompact
         ? Math.Max(StoreLimits.InlineBytesMax, StoreLimits.WholeInlineBytesMax - key.Length - layout.MetadataBytes - ValueHead.BytesOf(order))
         : StoreLimits.InlineBytesMax;
 

@@ -42,6 +42,7 @@ public sealed class WriteView : KeyspaceView
 
     // Writes after this sequence number are of this batch, and no range tombstone has deleted them.
     private ulong _published;
+    private StoredForms _forms;
     private bool _isRevisionHeld;
 
     // Keys with a later revision were written within the present budget.
@@ -62,23 +63,17 @@ public sealed class WriteView : KeyspaceView
         set => Layers.IsWriting = value;
     }
 
-    /// <summary>The cluster is at level 2 or higher, so values may take forms that a program of level 1 cannot read. No result depends on it.</summary>
-    public bool UsesSecondLevelForms { get; set; }
-
-    /// <summary>The cluster is at level 4 or higher, so the disk may hold compressed values. No result depends on it.</summary>
-    public bool UsesFourthLevelForms
+    /// <summary>The forms that the level of the present entry allows.</summary>
+    public StoredForms Forms
     {
-        set => Layers.Top.Compresses = value && Compresses;
+        get => _forms;
+        set
+        {
+            _forms = value;
+            Layers.Top.Compresses = value.CompressedValues && Compresses;
+            Layers.Top.UsesExpiryChecksums = value.ExpiryChecksums;
+        }
     }
-
-    /// <summary>The cluster is at level 5 or higher, so new records in the index of expiry get checksums. No result depends on it.</summary>
-    public bool UsesFifthLevelForms
-    {
-        set => Layers.Top.UsesFifthLevelForms = value;
-    }
-
-    /// <summary>The cluster is at level 7 or higher, so collections may take forms that a program of level 6 cannot read. No result depends on it.</summary>
-    public bool UsesSeventhLevelForms { get; set; }
 
     /// <inheritdoc cref="StoreOptions.Compresses"/>
     internal bool Compresses { get; init; }
@@ -136,7 +131,7 @@ public sealed class WriteView : KeyspaceView
 
     private bool HasStepWritten => Sequence != _step.Sequence || DatabaseTables != _step.Databases || !Layers.Top.Writer.Overwrites.IsEmpty;
 
-    private bool MayMakeChunks => UsesSecondLevelForms && Database != SystemDatabase;
+    private bool MayMakeChunks => _forms.InlineItemsAndChunks && Database != SystemDatabase;
 
     /// <summary>A bit for each table that may not be taken.</summary>
     internal BigInteger TablesTaken { get; private set; }
@@ -760,8 +755,7 @@ public sealed class WriteView : KeyspaceView
         Layers.Top.Notes.Ranked.BeginBatch();
         TablesTaken = tablesTaken;
         Sizes = Layers.Top.Sizes is null ? null : _sizes;
-        UsesSecondLevelForms = false;
-        UsesSeventhLevelForms = false;
+        _forms = default;
         KeepsOrder = null;
         _published = state.Sequence;
         Revision = state.Revision;

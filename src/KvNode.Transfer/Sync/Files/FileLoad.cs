@@ -320,10 +320,7 @@ internal sealed class FileLoad : IDisposable
     private WriteView BeginBatch(long position)
     {
         var view = _store.BeginBatch();
-        view.UsesSecondLevelForms = true;
-        view.UsesFourthLevelForms = true;
-        view.UsesFifthLevelForms = true;
-        view.UsesSeventhLevelForms = _order.Level >= Since.ListBlocks;
+        view.Forms = ClusterLevel.FormsAt(_order.Level);
         view.IsWriting = true;
         _bufferedEnd = view.BufferedBytes + TransferLimits.SourceEntryBytes;
         _positionEnd = position + TransferLimits.SourceEntryBytes;

@@ -77,7 +77,7 @@ public ref struct ListItems
     public readonly long Records => _head.HasPieces ? _shape.Records : _head.Items;
 
     /// <summary><see cref="Insert"/> and <see cref="Remove"/> may be called. Nodes differ in this.</summary>
-    public readonly bool CanSplice => _head.HasPieces || (_head.Id != 0 && Writer.UsesSeventhLevelForms);
+    public readonly bool CanSplice => _head.HasPieces || (_head.Id != 0 && Writer.Forms.CompactCollections);
 
     private readonly WriteView Writer => (WriteView)_head.View;
 
@@ -160,7 +160,7 @@ public ref struct ListItems
             _head.PutNew(ListPiece.Run, NameOf(stackalloc byte[NameBytes], isFront ? 0 : _head.Items), element);
         }
 
-        if (IsPackDue(isFront, pushes: 0) && element.Length <= PackingPushBytesMax && _head.Id != 0 && Writer.UsesSeventhLevelForms
+        if (IsPackDue(isFront, pushes: 0) && element.Length <= PackingPushBytesMax && _head.Id != 0 && Writer.Forms.CompactCollections
             && TakeShort(isFront, TakenMax) >= PushesPerPack / 2)
         {
             Pack(isFront, overwrites: false);
@@ -171,7 +171,7 @@ public ref struct ListItems
     public void Gather(scoped ReadOnlySpan<byte> element, bool isFront)
     {
         var writer = Writer;
-        if (!writer.UsesSeventhLevelForms || !ShortElements.IsShort(element))
+        if (!writer.Forms.CompactCollections || !ShortElements.IsShort(element))
         {
             EndGathering();
             Push(element, isFront);
