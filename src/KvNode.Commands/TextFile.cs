@@ -157,4 +157,4 @@ internal readonly record struct TextLine(string Path, int Number, ReadOnlyMemory
 }
 
 /// <summary>The content of a file that a person wrote is wrong. The message begins with the file and, if known, the line.</summary>
-internal sealed class TextFileException(string message) : Exception(message);
+internal sealed class TextFileException(string message, Exception? cause = null) : Exception(message, cause);

@@ -83,6 +83,24 @@ public sealed class ServiceManagerTests : IDisposable
         Assert.Contains("chown -R 0 ", said, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("--config", "secret")]
+    [InlineData("--config", "includes")]
+    [InlineData("--http-config", "secret")]
+    public void AFileOfAnotherUserIsRefusedWithItsOwner(string flag, string name)
+    {
+        if (Posix.EffectiveUserId() != 0)
+        {
+            TestSkip.Because("only root can give files away");
+        }
+
+        _ = Tool.RunOk("install", ["-m", "600", "-o", "999", "/dev/null", _directory.Sub("secret")]);
+        File.WriteAllText(_directory.Sub("includes"), $"include {_directory.Sub("secret")}\n");
+        string[] launcher = ["setpriv", "--bounding-set=-dac_override,-dac_read_search", "--inh-caps=-all"];
+        var said = LastWords(Options with { Launcher = launcher, Arguments = [flag, _directory.Sub(name)] }, ExitCodes.Usage)[0];
+        Assert.Contains($"'{_directory.Sub("secret")}' belongs to user 999", said, StringComparison.Ordinal);
+    }
+
     private static string[] LastWords(NodeOptions options, int exitCode)
     {
         using var node = NodeProcess.Spawn(options, Ports.Free());

@@ -8,6 +8,8 @@ namespace KvNode.Commands.Users;
 /// <summary>A refusal in the words that Redis has for it.</summary>
 internal static class Refusals
 {
+    public const string OfDatabase = "No permissions to access database";
+
     public static void Write(RespWriter reply, Denial denial, CommandSpec command, string user) => reply.Error(
         Encoding.Latin1.GetBytes("NOPERM " + (reply.FollowsRedis70 ? NamelessRefusals.Reason(denial, command) : Reason(denial, command, user))));
 
@@ -37,7 +39,7 @@ internal static class Refusals
     {
         Denial.Command => $"User {user} has no permissions to run the '{command.DisplayName}' command",
         Denial.Database when command is not WriteCommand && command.Reach.HasAllDatabases => $"No permissions to access all databases, which '{command.DisplayName}' reaches",
-        Denial.Database => "No permissions to access database",
+        Denial.Database => OfDatabase,
         Denial.Key => "No permissions to access a key",
         Denial.Keyspace => $"No permissions to access the keys that '{command.DisplayName}' reaches, which acl-strict-keyspace demands"
             + (command.Reach.HeardPrefixes is null ? "" : ". BCAST needs a PREFIX whose keys the user may all read"),

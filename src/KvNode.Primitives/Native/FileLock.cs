@@ -98,8 +98,8 @@ public static unsafe class FileLock
             }
 
             var error = Marshal.GetLastSystemError();
-            var message = $"cannot open the lock file '{path}': {new Win32Exception(error).Message}";
-            throw error is EPERM or EACCES or EROFS ? new UnauthorizedAccessException(message) : new IOException(message);
+            var failure = new IOException($"cannot open the lock file '{path}': {new Win32Exception(error).Message}", error);
+            throw error is EPERM or EACCES or EROFS ? new UnauthorizedAccessException(failure.Message, failure) : failure;
         }
     }
 }

@@ -81,6 +81,6 @@ public static unsafe class FileOwner
     private static IOException Refusal(string path)
     {
         var error = Marshal.GetLastSystemError();
-        return new IOException($"the process cannot go on as the owner of '{path}': {new Win32Exception(error).Message}");
+        return new IOException($"the process cannot go on as the owner of '{path}': {new Win32Exception(error).Message}", error);
     }
 }

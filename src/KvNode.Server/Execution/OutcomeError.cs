@@ -8,10 +8,12 @@ namespace KvNode.Server.Execution;
 /// <summary>The error replies to a command that the cluster has not executed, or whose fate is open.</summary>
 internal static class OutcomeError
 {
-    private const string NoLeaderInTime = "no leader was found in time";
+    private const string Down = "CLUSTERDOWN The cluster is down: ";
 
     // Redis's answer when its append-only file fails.
     private const string DiskFull = "MISCONF Errors writing to the AOF file: ";
+
+    private static readonly byte[] NoLeaderInTime = Encoding.ASCII.GetBytes(Down + "no leader was found in time");
 
     /// <summary>The leader's verdict in the log has refused the write, or the write has exceeded its allowance.</summary>
     public static byte[] OnReserve { get; } = Encoding.ASCII.GetBytes(DiskFull + DiskReserve.Refusal);
@@ -67,12 +69,21 @@ internal static class OutcomeError
 
     /// <summary>No leader for as long as a command may wait for one, or ever, or none that can commit. Not executed.</summary>
     /// <param name="reason">For people; null: none was found in time.</param>
-    public static void ClusterDown(RespWriter reply, string? reason) => RespError.Say(reply, $"CLUSTERDOWN The cluster is down: {reason ?? NoLeaderInTime}");
+    public static void ClusterDown(RespWriter reply, string? reason)
+    {
+        if (reason is null)
+        {
+            reply.Error(NoLeaderInTime);
+        }
+        else
+        {
+            RespError.Say(reply, Down + reason);
+        }
+    }
 
     /// <summary>The reply says that the command was not executed, and that another leader may do it.</summary>
     public static bool IsPostponed(ReadOnlySpan<byte> reply) =>
-        reply.StartsWith("-TRYAGAIN "u8)
-        || (reply.StartsWith("-CLUSTERDOWN "u8) && reply.IndexOf(Encoding.ASCII.GetBytes(NoLeaderInTime)) >= 0);
+        reply.StartsWith("-TRYAGAIN "u8) || (reply is [(byte)'-', .. var text, _, _] && text.SequenceEqual(NoLeaderInTime));
 
     /// <summary>The reply says that this node cannot serve the client now.</summary>
     public static bool IsUnavailable(ReadOnlySpan<byte> reply) =>

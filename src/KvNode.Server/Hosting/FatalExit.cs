@@ -83,6 +83,6 @@ internal sealed class FatalExit(Func<Exception, bool>? ordersRepair = null, Acti
     /// <summary>The text for an ending, with the stack only where it helps: a refusal by the cluster or wrong data on
     /// disk needs none.</summary>
     internal static string Text(Exception cause, int exitCode) =>
-        $"kvnode: fatal: {(cause is OutOfMemoryException ? Failure.Of(cause).Message : cause.Message)}{Remedy.For(cause.Message)} (exit code {exitCode})"
+        $"kvnode: fatal: {(cause is OutOfMemoryException ? Failure.Of(cause).Message : cause.Message)}{Remedy.For(cause.Message, cause)} (exit code {exitCode})"
         + (exitCode is ExitCodes.JoinRefused or ExitCodes.Removed or ExitCodes.BadData or ExitCodes.NoInput ? "" : $"\n{cause}");
 }

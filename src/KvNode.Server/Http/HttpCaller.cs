@@ -74,7 +74,7 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     public bool HasTooManyClients => Ascii.Equals(LastError, LoginCommands.TooManyClients);
 
     /// <summary>The error after <see cref="TrySelectAsync"/> has failed.</summary>
-    public string SelectError => LastError == "NOPERM No permissions to access database" ? LastError : "ERR DB index is out of range";
+    public string SelectError => LastError == "NOPERM " + Refusals.OfDatabase ? LastError : "ERR DB index is out of range";
 
     /// <summary>The session is over, or has a part of a command whose rest never came. The connection is of no use then.</summary>
     public bool HasEnded => _isOver || _isBroken;

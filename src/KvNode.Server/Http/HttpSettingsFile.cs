@@ -49,7 +49,7 @@ internal sealed class HttpSettingsFile
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return $"the file '{path}' cannot be read: {e.Message}";
+            return $"the file '{path}' cannot be read: {e.Message}{Remedy.For(e.Message, e)}";
         }
         catch (JsonException e)
         {

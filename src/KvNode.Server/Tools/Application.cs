@@ -19,7 +19,7 @@ internal static class Application
         }
         catch (Exception failure) when (Failure.Of(failure) is { } known)
         {
-            await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {known.Message}{Remedy.For(known.Message)}"));
+            await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {known.Message}{Remedy.For(known.Message, failure)}"));
             return known.ExitCode;
         }
     }
@@ -101,7 +101,7 @@ internal static class Application
                 return ExitCodes.Ok;
             case Invocation.Refuse refuse:
                 var command = (arguments is [HelpRequests.HelpName, ..] ? line.Pages.Node : line.Pages.OfLine(arguments)).Command;
-                await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {refuse.Reason}{Remedy.For(refuse.Reason)}\nTry '{command} --help'."));
+                await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {refuse.Reason}\nTry '{command} --help'."));
                 return ExitCodes.Usage;
             case var invocation:
                 throw new InvalidOperationException($"no way to run {invocation.GetType().Name}");

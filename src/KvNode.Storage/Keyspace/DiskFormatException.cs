@@ -1,8 +1,13 @@
 namespace KvNode.Storage;
 
 /// <summary>The directory holds something this program must not touch: a damaged store, another program's data or an unknown format.</summary>
-public sealed class DiskFormatException(string message) : IOException(message)
+/// <param name="advice">For a node that nobody else can repair. It follows the finding in the message.</param>
+public sealed class DiskFormatException(string finding, string? advice = null) : IOException(advice is null ? finding : $"{finding}. {advice}")
 {
+    public string Finding { get; } = finding;
+
+    public string? Advice { get; } = advice;
+
     /// <summary>The key whose value or item is damaged; null: the damage is of another kind, or its key is not known.</summary>
     public byte[]? Key { get; init; }
 

@@ -1,5 +1,4 @@
 using KvNode.Commands.Table;
-using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.ReplicaOf;
 
@@ -44,27 +43,12 @@ internal static class ReplicaOfCommands
         }
         else if (SentinelOrders.IsSentinel(cx.Client))
         {
-            await FollowNewMasterAsync(cx);
+            // This node may not know yet that an operator has made the switch, so the log decides.
+            cx.Reply.Raw(await cx.RunAsync("RAFT"u8.ToArray(), "FOLLOW"u8.ToArray(), cx.Args[1], cx.Args[2], "XX"u8.ToArray()));
         }
         else
         {
             cx.Reply.Raw(await cx.RunAsync("RAFT"u8.ToArray(), "FOLLOW"u8.ToArray(), cx.Args[1], cx.Args[2]));
-        }
-    }
-
-    /// <summary>This node may not know yet that an operator has made the switch, so the log decides.</summary>
-    private static async ValueTask FollowNewMasterAsync(AsyncContext cx)
-    {
-        byte[][] order = ["RAFT"u8.ToArray(), "FOLLOW"u8.ToArray(), cx.Args[1], cx.Args[2]];
-        var answer = await cx.RunAsync([.. order, "XX"u8.ToArray()]);
-        if (!answer.AsSpan(1).StartsWith(RespError.Syntax))
-        {
-            cx.Reply.Raw(answer);
-        }
-        else if (SentinelOrders.MayRun(cx.Args[1], cx.Args[2], cx.Client, cx.Node, cx.Reply))
-        {
-            // The first cluster level has no XX. This node has applied all that stood before its attempt.
-            cx.Reply.Raw(await cx.RunAsync(order));
         }
     }
 

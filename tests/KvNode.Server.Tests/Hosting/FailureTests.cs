@@ -79,6 +79,23 @@ public sealed class FailureTests
     }
 
     [Fact]
+    public void TheRemedyForADeniedFileFollowsFromTheErrorCodeAndNotFromTheWords()
+    {
+        var path = Path.GetTempPath();
+        Exception[] denials =
+        [
+            new IOException($"in other words: '{path}'", Linux.EACCES),
+            new UnauthorizedAccessException($"in other words: '{path}'", new IOException("", Linux.EPERM)),
+            new CannotCreateException($"in other words: '{path}'", new SocketException((int)SocketError.AccessDenied)),
+            new Storage.Lmdb.LmdbException(Linux.EACCES, $"open '{path}'", "in other words"),
+        ];
+        Assert.All(denials, static denial => Assert.Contains("belongs to user", FatalExit.Text(denial, ExitCodes.BadData), StringComparison.Ordinal));
+
+        var ofServer = new IOException($"the server says: Permission denied for '{path}'");
+        Assert.DoesNotContain("belongs to user", FatalExit.Text(ofServer, ExitCodes.BadData), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void MissingLibraryNamesItsPackage()
     {
         var failure = Failure.Of(NativeLibraries.Unfit(detail: null));

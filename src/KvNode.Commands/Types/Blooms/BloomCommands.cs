@@ -99,7 +99,7 @@ internal static class BloomCommands
 
         if (sizing.IsNonScaling && expansion != 0)
         {
-            return reply.Refuse("Nonscaling filters cannot expand"u8);
+            return reply.Refuse(ModuleErrors.FilterCannotExpand);
         }
 
         sizing = sizing with { Expansion = expansion };
@@ -205,7 +205,7 @@ internal static class BloomCommands
 
         if (result > BloomAdd.New)
         {
-            var error = result == BloomAdd.Full ? "ERR non scaling filter is full"u8 : "ERR problem inserting into filter"u8;
+            var error = result == BloomAdd.Full ? ModuleErrors.FilterIsFull : "ERR problem inserting into filter"u8;
             cx.Reply.ErrorAmong(error, isElement: isMany);
         }
 

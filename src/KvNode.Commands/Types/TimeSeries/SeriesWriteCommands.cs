@@ -46,7 +46,7 @@ internal static class SeriesWriteCommands
 
         if (series.Exists || series.IsWrongType)
         {
-            cx.Reply.Error("ERR TSDB: key already exists"u8);
+            cx.Reply.Error(ModuleErrors.SeriesExists);
             return;
         }
 
@@ -325,9 +325,9 @@ internal static class SeriesWriteCommands
     /// <returns>The error; empty when a new rule may link the two series.</returns>
     private static ReadOnlySpan<byte> ConflictOf(SeriesLinks source, SeriesLinks destination) => (source, destination) switch
     {
-        ({ Source: not null }, _) => "ERR TSDB: the source key already has a source rule"u8,
-        (_, { Rules.Count: > 0 }) => "ERR TSDB: the destination key already has a dst rule"u8,
-        (_, { Source: not null }) => "ERR TSDB: the destination key already has a src rule"u8,
+        ({ Source: not null }, _) => ModuleErrors.SourceHasSource,
+        (_, { Rules.Count: > 0 }) => ModuleErrors.DestinationHasRule,
+        (_, { Source: not null }) => ModuleErrors.DestinationHasSource,
         ({ Rules.Count: >= CommandLimits.SeriesRulesMax }, _) => RespError.Compose("ERR TSDB: a series has at most "u8, CommandLimits.SeriesRulesMax, " rules"u8),
         _ => default,
     };

@@ -1,3 +1,5 @@
+using KvNode.Commands.Types.Common;
+
 namespace KvNode.Commands.Types.TimeSeries;
 
 /// <summary>Adds and removes samples by the settings of their series: retention, the policy for duplicates, and IGNORE. It tells replicas and rules.</summary>
@@ -16,7 +18,7 @@ internal static class SeriesWrites
         time = sample.Time;
         if (sample.Time < head.Cutoff)
         {
-            return "ERR TSDB: Timestamp is older than retention"u8;
+            return ModuleErrors.BeyondRetention;
         }
 
         if (policy == DuplicatePolicy.Last && head.Has(SeriesFlags.Ignores) && !head.Has(SeriesFlags.HasSource) && IsClose(head, series.Options, sample))

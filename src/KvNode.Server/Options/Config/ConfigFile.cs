@@ -96,7 +96,8 @@ internal sealed class ConfigFile
         }
         catch (Exception e) when (e is TextFileException or IOException or UnauthorizedAccessException)
         {
-            problem = e is TextFileException ? e.Message : path is null ? e.Message : $"--config: {e.Message}";
+            var message = e is TextFileException || path is null ? e.Message : $"--config: {e.Message}";
+            problem = message + Remedy.For(message, e);
             return null;
         }
     }

@@ -119,11 +119,11 @@ internal sealed class ConfigLine
     public T Parse<T>(ValueParser<T> parse) => parse(Value(), out var value) is { } problem ? throw Error($"{Name}: {problem}") : value;
 
     /// <inheritdoc cref="TextLine.Error"/>
-    public TextFileException Error(string problem)
+    public TextFileException Error(string problem, Exception? cause = null)
     {
         var parts = problem.Split('\'').Select(static part => Passwords.AreIn(part) && !part.Contains(' ') ? Passwords.Hide(part) : part);
         var namesItself = Origin == ConfigOrigin.Argument && problem.StartsWith(Name, StringComparison.Ordinal);
-        return new TextFileException((namesItself ? "--" : Source + ": ") + string.Join('\'', parts));
+        return new TextFileException((namesItself ? "--" : Source + ": ") + string.Join('\'', parts), cause);
     }
 
     private static byte[][]? Split(string text)

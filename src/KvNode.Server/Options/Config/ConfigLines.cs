@@ -116,7 +116,7 @@ internal sealed class ConfigLines
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw line.Error($"include: {e.Message}");
+            throw line.Error($"include: {e.Message}", e);
         }
     }
 }

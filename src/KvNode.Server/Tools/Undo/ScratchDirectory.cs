@@ -55,7 +55,7 @@ internal sealed class ScratchDirectory : IDisposable
         {
             _lock?.Dispose();
             TryDelete();
-            throw new CannotCreateException($"cannot make a scratch directory in '{_parent}': {e.Message.TrimEnd('.')}. Name another place with --data");
+            throw new CannotCreateException($"cannot make a scratch directory in '{_parent}': {e.Message.TrimEnd('.')}. Name another place with --data", e);
         }
 
         _signals = Array.ConvertAll([PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP], signal => PosixSignalRegistration.Create(signal, _ =>

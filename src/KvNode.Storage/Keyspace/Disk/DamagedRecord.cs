@@ -5,12 +5,12 @@ internal static class DamagedRecord
 {
     /// <summary>Advice for the person who reads the message.</summary>
     public const string Remedy = "Unless another member has the data, keep these files, and restore a backup or save the sound keys with kvnode salvage";
-    public const string RemedyOfKey = "Unless another member has the data, overwrite or delete the key";
+    private const string RemedyOfKey = "Unless another member has the data, overwrite or delete the key";
 
     private const string Mismatch = "does not match its checksum";
 
     /// <summary>For damage that is not of one record.</summary>
-    public static DiskFormatException Of(string finding) => new($"the store is damaged: {finding}. {Remedy}");
+    public static DiskFormatException Of(string finding) => new($"the store is damaged: {finding}", Remedy);
 
     public static DiskFormatException OfExpiry(ReadOnlySpan<byte> name)
     {
@@ -32,9 +32,9 @@ internal static class DamagedRecord
         var mismatch = OfMismatch(reader, tree, flaw.TrueName ?? name);
         return flaw.Kind switch
         {
-            DamageKind.Mendable => new($"{StoreDamage.FindingOf(mismatch)}, for a wrong bit in its name") { Kind = flaw.Kind },
-            DamageKind.Structure => new($"{StoreDamage.FindingOf(mismatch)}. {Remedy}") { Kind = flaw.Kind },
-            _ => new(mismatch.Message) { Kind = flaw.Kind, Key = mismatch.Key, IsOfItem = mismatch.IsOfItem },
+            DamageKind.Mendable => new($"{mismatch.Finding}, for a wrong bit in its name") { Kind = flaw.Kind },
+            DamageKind.Structure => new(mismatch.Finding, Remedy) { Kind = flaw.Kind },
+            _ => new(mismatch.Finding, mismatch.Advice) { Kind = flaw.Kind, Key = mismatch.Key, IsOfItem = mismatch.IsOfItem },
         };
     }
 
@@ -72,7 +72,7 @@ internal static class DamagedRecord
     }
 
     private static DiskFormatException OfKey(byte[] key, string finding, bool isOfItem = false) =>
-        new($"the store is damaged: {finding}. {RemedyOfKey}") { Key = key, IsOfItem = isOfItem };
+        new($"the store is damaged: {finding}", RemedyOfKey) { Key = key, IsOfItem = isOfItem };
 
     private static byte[]? OwnerOf(DiskReader reader, ReadOnlySpan<byte> item) =>
         item.Length < Layout.ItemPrefixBytes ? null : reader.Owners.Find(reader, Layout.ReadId(item));

@@ -131,7 +131,7 @@ internal sealed class DiskKeyspace : IDisposable
         // Before LMDB maps the file: a page behind its end is a SIGBUS, and once the file is long enough again, zeros.
         if (CutFile.Find(Path.Combine(directory, DataFile)) is { } finding)
         {
-            throw new DiskFormatException($"the store in '{directory}' is damaged: {finding}. {DamagedRecord.Remedy}");
+            throw new DiskFormatException($"the store in '{directory}' is damaged: {finding}", DamagedRecord.Remedy);
         }
 
         var environment = OpenEnvironment(directory, options);

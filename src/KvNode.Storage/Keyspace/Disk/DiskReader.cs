@@ -292,7 +292,7 @@ internal sealed class DiskReader(
 
     /// <summary>Says that the store is damaged.</summary>
     /// <returns>The exception to throw.</returns>
-    internal DiskFormatException Report(string finding) => _verifier.Report(new DiskFormatException(finding));
+    internal DiskFormatException Report(string finding, string? advice = null) => _verifier.Report(new DiskFormatException(finding, advice));
 
     /// <summary>The same, with advice for the operator.</summary>
     internal DiskFormatException ReportDamage(string finding)

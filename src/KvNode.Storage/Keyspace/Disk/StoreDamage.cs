@@ -8,7 +8,10 @@ public static class StoreDamage
     public static bool Explains(Exception failure) => failure is DiskFormatException or LmdbException { IsDamage: true };
 
     /// <summary>The message without its advice, which is for a node that nobody else can repair.</summary>
-    public static string FindingOf(Exception damage) => damage is LmdbException { Code: var code }
-        ? $"the store is damaged: a page of its B-tree is malformed (LMDB's code {code})"
-        : damage.Message.Replace($". {DamagedRecord.Remedy}", "", StringComparison.Ordinal).Replace($". {DamagedRecord.RemedyOfKey}", "", StringComparison.Ordinal);
+    public static string FindingOf(Exception damage) => damage switch
+    {
+        LmdbException lmdb => $"the store is damaged: a page of its B-tree is malformed (LMDB's code {lmdb.Code})",
+        DiskFormatException format => format.Finding,
+        _ => damage.Message,
+    };
 }

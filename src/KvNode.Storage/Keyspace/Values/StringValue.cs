@@ -195,5 +195,5 @@ public readonly unsafe struct StringValue
     }
 
     private DiskFormatException Malformed() =>
-        Layers!.Disk.Report($"the store is damaged: a value {CompressedText.Finding}, and kvnode check names its key. {DamagedRecord.Remedy}");
+        Layers!.Disk.Report($"the store is damaged: a value {CompressedText.Finding}, and kvnode check names its key", DamagedRecord.Remedy);
 }

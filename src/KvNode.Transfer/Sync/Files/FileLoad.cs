@@ -218,7 +218,7 @@ internal sealed class FileLoad : IDisposable
         {
             Skip(commands.Place, spec is null ? problem + RenameAdvice : problem, kind: problem, SkippedCommands);
         }
-        else if (ModuleRefusals.FollowsFrom(_order.Settings.Modules, problem))
+        else if (ModuleRefusals.FollowsFrom(_order.Settings.Modules, _reply.Written))
         {
             _skipped++;
             WarnOnce(commands.Place, $"{problem}. The node leaves the command out, as a Redis with these settings does", kind: problem);
@@ -246,12 +246,12 @@ internal sealed class FileLoad : IDisposable
     /// <returns>The problem, or null.</returns>
     private string? TryRun(CommandArgs args)
     {
+        _reply.Reset();
         if (!_state.Table.TryFindForClients(args, out var spec) || spec is not WriteCommand command || command.Level > _order.Level)
         {
             return $"it has the command {AofCommands.NameOf(args)}, which KvNode lacks";
         }
 
-        _reply.Reset();
         if (CommandTable.Fits(command, args, _reply, (int)CommandLimits.ValueBytes.Max))
         {
             _view.BeginCommand();

@@ -1,5 +1,6 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
 
 namespace KvNode.Transfer.Sync.Files;
 
@@ -9,9 +10,6 @@ namespace KvNode.Transfer.Sync.Files;
 internal static class ModuleRefusals
 {
     public const string Advice = ". If that Redis had settings such as ts-duplicate-policy, or words after loadmodule, give the node the same";
-
-    private static readonly string[] Causes =
-        ["TSDB: Timestamp is older than retention", "TSDB: key already exists", "key already has a", "non scaling filter is full", "Nonscaling filters cannot expand"];
 
     public static bool IsOfModule(CommandSpec command) => RedisModule.All.Any(module => module.HasCommand(command.Name));
 
@@ -24,6 +22,5 @@ internal static class ModuleRefusals
     }
 
     /// <summary>A Redis with these settings would refuse the command too, and go on.</summary>
-    public static bool FollowsFrom(ModuleSettings settings, string problem) =>
-        settings != ModuleSettings.Default && Array.Exists(Causes, cause => problem.Contains(cause, StringComparison.Ordinal));
+    public static bool FollowsFrom(ModuleSettings settings, ReadOnlySpan<byte> reply) => settings != ModuleSettings.Default && ModuleErrors.Has(reply);
 }

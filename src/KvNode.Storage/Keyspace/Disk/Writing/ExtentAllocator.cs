@@ -142,7 +142,7 @@ internal sealed class ExtentAllocator
         {
             if (page < PageFile.MetaPages || page >= end || !_common.TryAdd(page))
             {
-                throw new DiskFormatException($"the store's list of free pages is damaged: it has page {page} twice, or the file has no such page. {DamagedRecord.Remedy}");
+                throw new DiskFormatException($"the store's list of free pages is damaged: it has page {page} twice, or the file has no such page", DamagedRecord.Remedy);
             }
         }
 

@@ -1,23 +1,26 @@
-using System.Runtime.InteropServices;
+using System.ComponentModel;
 using KvNode.Native;
+using KvNode.Storage.Lmdb;
 
-namespace KvNode.Server.Hosting;
+namespace KvNode.Server;
 
 /// <summary>Tells the operator what to do about a file that the system has refused.</summary>
-/// <remarks>It reads the message, because .NET's exceptions have the path nowhere else.</remarks>
 internal static class Remedy
 {
+    /// <param name="message">The text for the operator. Its last quotation is the path, which .NET's exceptions have nowhere else.</param>
+    /// <param name="failure">It, or one of its inner exceptions, has the system's error code.</param>
     /// <returns>Empty, or the sentences that follow the message.</returns>
-    public static string For(string message)
+    public static string For(string message, Exception failure)
     {
+        var error = ErrorOf(failure);
+
         // systemd sets this variable.
-        if (Environment.GetEnvironmentVariable("INVOCATION_ID") is not null && Names(message, Linux.EROFS))
+        if (Environment.GetEnvironmentVariable("INVOCATION_ID") is not null && error == Linux.EROFS)
         {
             return ". The service may write only where its unit allows it: add the directory to ReadWritePaths= with 'systemctl edit kvnode'";
         }
 
-        var isDenied = Names(message, Linux.EACCES) || message.Contains("' is denied", StringComparison.Ordinal);
-        if (!isDenied || message.Split('\'') is not [.., { Length: > 0 } path, _] || NearestOwner(path) is not var (owned, owner))
+        if (error != Linux.EACCES || message.Split('\'') is not [.., { Length: > 0 } path, _] || NearestOwner(path) is not var (owned, owner))
         {
             return "";
         }
@@ -32,7 +35,16 @@ internal static class Remedy
         return facts + $"Give the node's files to its user (chown -R {user} PATH, on the host for a container's volume), or run it as their owner";
     }
 
-    private static bool Names(string message, int error) => message.Contains(Marshal.GetPInvokeErrorMessage(error), StringComparison.OrdinalIgnoreCase);
+    /// <summary>The errno of the innermost cause. .NET says "access is denied" for EPERM too.</summary>
+    private static int ErrorOf(Exception failure) => failure switch
+    {
+        UnauthorizedAccessException { InnerException: IOException { HResult: Linux.EPERM } } => Linux.EACCES,
+        { InnerException: { } cause } => ErrorOf(cause),
+        LmdbException lmdb => lmdb.Code,
+        IOException io => SystemError.Of(io),
+        Win32Exception system => SystemError.OfCode(system.NativeErrorCode),
+        _ => 0,
+    };
 
     /// <summary>A directory decides about a file that is missing or hidden in it.</summary>
     private static (string Path, uint Owner)? NearestOwner(string path)
