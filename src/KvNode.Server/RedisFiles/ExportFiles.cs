@@ -51,7 +51,7 @@ internal sealed class ExportFiles
     public bool HadAppendOnlyFiles { get; private set; }
 
     /// <summary>The node has loaded or exported some files.</summary>
-    public bool AreNoted => File.Exists(_loaded.NotePath);
+    public bool AreNoted => _loaded.Exists;
 
     /// <inheritdoc cref="ExportNote"/>
     public ExportNote Note { get; private set; } = new();
@@ -300,7 +300,7 @@ internal sealed class ExportFiles
 
     /// <summary>The append-only files are of use only together. Redis's dump goes into the same folder, even if a later export replaces it.</summary>
     /// <param name="own">The lines of this cluster's exports.</param>
-    private string[] ListKept(string[] foreign, string[] appended, string[] own)
+    private string[] ListKept(string[] foreign, string[] appended, NotedFile[] own)
     {
         if (!appended.Intersect(foreign, StringComparer.Ordinal).Any())
         {
@@ -350,10 +350,10 @@ internal sealed class ExportFiles
     private void Switch(List<Staged> staged, IncrementFile? increment, string[] outdated, ExportNote note)
     {
         string[] targets = [.. staged.Select(static file => file.Target)];
-        string[] lines = [.. staged.Select(file =>
+        NotedFile[] lines = [.. staged.Select(file =>
             file.Target == increment?.Target ? _loaded.DescribeGrowing(file.Target, increment.Start) : _loaded.Describe(file.Draft, file.Hash, file.Target))];
         var baseBytes = StampOf(staged[0].Draft).Bytes;
-        var noted = _loaded.Read();
+        var noted = _loaded.Read(isStrict: false);
         SaveNote(note with { Files = [.. note.Files, .. lines] });
         _loaded.Save(_loaded.AllowBoth(noted, targets, lines));
         increment?.Sync();

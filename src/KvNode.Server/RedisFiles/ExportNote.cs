@@ -22,7 +22,7 @@ internal sealed record ExportNote
 
     public string? SaveLines { get; init; }
 
-    public string[] Files { get; init; } = [];
+    public NotedFile[] Files { get; init; } = [];
 
     public static string PathIn(string directory) => Path.GetFullPath(Path.Combine(directory, DataFiles.RedisExported));
 
@@ -36,7 +36,7 @@ internal sealed record ExportNote
             Cluster = ulong.TryParse(values["cluster"].FirstOrDefault(), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : 0,
             Format = int.TryParse(values["format"].FirstOrDefault(), NumberStyles.None, CultureInfo.InvariantCulture, out var version) ? new RdbFormat(version) : null,
             SaveLines = values["save"].FirstOrDefault(),
-            Files = [.. values["file"].Where(LoadedFiles.IsLine)],
+            Files = [.. values["file"].Select(NotedFile.Parse).OfType<NotedFile>()],
         };
     }
 

@@ -12,11 +12,8 @@ using KvNode.Transfer.Replicas;
 namespace KvNode.Server.RedisFiles;
 
 /// <summary>Writes Redis's files when Redis would, at a node that has taken its place. Backup jobs copy them, and Redis can start on them again.</summary>
-/// <remarks>Exports run one after the other. A command cancels an export of the schedule, so that a backup job never fails because of one.
-/// SAVE and BGSAVE also write the node's own backup, which has the users, settings and indexes too.</remarks>
-#pragma warning disable CA1001 // a source of tokens without a timer has nothing to free
+/// <remarks>SAVE and BGSAVE also write the node's own backup, which has the users, settings and indexes too.</remarks>
 internal sealed class RdbExport : IRdbExport
-#pragma warning restore CA1001
 {
     private const string SaveRuns = "Background save already in progress";
 
@@ -26,15 +23,11 @@ internal sealed class RdbExport : IRdbExport
     private readonly ExportWriter _writer;
     private readonly SavePoints? _setBeforeStart;
     private readonly ExportSchedule _schedule = new(TimeProvider.System);
-    private readonly CancellationTokenSource _stop = new();
+    private readonly ExportQueue _queue;
 
     // Its continuation runs inline, so that the client of SHUTDOWN gets an error before the process ends.
     private readonly TaskCompletionSource<string?> _stopError = new();
     private readonly Lock _lock = new();
-
-    // The last job in the queue, and the means to cancel it if it is one of the schedule.
-    private Task _last = Task.CompletedTask;
-    private CancellationTokenSource? _scheduled;
 
     private ExportStatus _status = new();
     private bool _isSaveOrdered;
@@ -52,6 +45,7 @@ internal sealed class RdbExport : IRdbExport
     public RdbExport(INodeControl node, ExportOptions redis, ExportFiles files)
     {
         (_node, _redis, _files) = (node, redis, files);
+        _queue = new ExportQueue(_lock, node.Fail);
         _writer = new ExportWriter(node, files, redis.IsValkey);
         _setBeforeStart = SavePoints.In(node.Stats.Settings);
         try
@@ -115,7 +109,7 @@ internal sealed class RdbExport : IRdbExport
             Task<AdminOutcome> first;
             lock (_lock)
             {
-                first = Enqueue(() => ExportAsync(ExportTargets.AppendOnly, _stop.Token));
+                first = _queue.Add(() => ExportAsync(ExportTargets.AppendOnly, _queue.Stopping));
             }
 
             _ = await first;
@@ -130,7 +124,7 @@ internal sealed class RdbExport : IRdbExport
     {
         lock (_lock)
         {
-            return _isSaveOrdered ? Task.FromResult(new AdminOutcome(false, SaveRuns)) : Enqueue(SaveWithBackupAsync);
+            return _isSaveOrdered ? Task.FromResult(new AdminOutcome(false, SaveRuns)) : _queue.Add(SaveWithBackupAsync);
         }
     }
 
@@ -152,7 +146,7 @@ internal sealed class RdbExport : IRdbExport
 
             _isSaveOrdered = true;
             ShowSaving(true);
-            _ = Enqueue(SaveWithBackupAsync, OnEnded);
+            _ = _queue.Add(SaveWithBackupAsync, OnEnded);
             return new AdminOutcome(true, waits ? "Background saving scheduled" : "Background saving started");
         }
 
@@ -175,7 +169,7 @@ internal sealed class RdbExport : IRdbExport
             if (!_status.IsRewriteScheduled)
             {
                 _status = _status with { IsRewriteScheduled = _isSaveOrdered, IsRewriting = !_isSaveOrdered, RewriteBegan = Stopwatch.GetTimestamp() };
-                _ = Enqueue(RewriteAsync, ended: () => _status = _status with { IsRewriteScheduled = false, IsRewriting = false });
+                _ = _queue.Add(RewriteAsync, ended: () => _status = _status with { IsRewriteScheduled = false, IsRewriting = false });
             }
 
             return new AdminOutcome(true, $"Background append only file rewriting {(_status.IsRewriting ? "started" : "scheduled")}");
@@ -205,7 +199,7 @@ internal sealed class RdbExport : IRdbExport
                 _syncing = Task.Run(increment.Sync, CancellationToken.None);
             }
 
-            if (!_last.IsCompleted || !_node.AdmitsClients || _schedule.IsResting)
+            if (!_queue.Last.IsCompleted || !_node.AdmitsClients || _schedule.IsResting)
             {
                 return;
             }
@@ -213,18 +207,16 @@ internal sealed class RdbExport : IRdbExport
             var hasNewLines = SavePoints.In(_node.Stats.Settings) is not null && _files.Note.SaveLines != _redis.SavePoints.Text;
             if (hasNewLines && _node.Status.LeaderId != 0)
             {
-                _ = Enqueue(ApplySaveLinesAsync);
+                _ = _queue.Add(ApplySaveLinesAsync);
             }
             else if (Appended == ExportTargets.None && _files.Increment is not null)
             {
-                _last = Task.Run(_files.CloseIncrement, CancellationToken.None);
+                _ = _queue.Add(CloseIncrementAsync);
             }
             else if (FindDue() is not ExportTargets.None and var targets && !_writer.IsBlank)
             {
-                var scheduled = new CancellationTokenSource();
                 ShowSaving(targets.HasFlag(ExportTargets.Dump));
-                _ = Enqueue(() => RunScheduledAsync(targets, scheduled.Token), ended: () => ShowSaving(_isSaveOrdered));
-                _scheduled = scheduled;
+                _queue.AddScheduled(end => RunScheduledAsync(targets, end), ended: () => ShowSaving(_isSaveOrdered));
             }
         }
     }
@@ -232,8 +224,7 @@ internal sealed class RdbExport : IRdbExport
     /// <summary>Cancels all exports. A member then applies what its cluster has committed, so that its last export has that.</summary>
     public async Task BeginStopAsync()
     {
-        await _stop.CancelAsync();
-        await (_scheduled?.CancelAsync() ?? Task.CompletedTask);
+        await _queue.StopAsync();
         if (_node.Status is { Members.Count: > 1, LeaderId: not 0, Role: not RaftRole.Leader } && (!Points.IsEmpty || Appended != ExportTargets.None || _savesAtStop == true))
         {
             _ = await Task.WhenAny(_node.ReadBarrierAsync().AsTask(), Task.Delay(Limits.ExportCatchUpTimeMax, CancellationToken.None));
@@ -245,7 +236,7 @@ internal sealed class RdbExport : IRdbExport
     /// <returns>False: the export has failed.</returns>
     public async Task<bool> EndStopAsync(string? reason)
     {
-        await _last;
+        await _queue.Last;
         _writer.HasEngineStopped = true;
 
         // Redis's append-only files have every write, even after SHUTDOWN NOSAVE.
@@ -259,7 +250,7 @@ internal sealed class RdbExport : IRdbExport
 
         // The earlier base and its increment have every write too.
         outcome = outcome with { Ok = outcome.Ok || (targets == ExportTargets.AppendOnly && _files.Increment is { IsFollowing: true }) };
-        await Task.Run(_files.CloseIncrement, CancellationToken.None);
+        _ = await CloseIncrementAsync();
         if (!outcome.Ok)
         {
             Log.StoppedWithoutExport(_node.Logger, _writer.Error);
@@ -288,49 +279,18 @@ internal sealed class RdbExport : IRdbExport
         }
     }
 
+    private async Task<AdminOutcome> CloseIncrementAsync()
+    {
+        await Task.Run(_files.CloseIncrement, CancellationToken.None);
+        return new AdminOutcome(true, "");
+    }
+
     private ExportTargets FindDue()
     {
         var dump = _schedule.IsDue(Points, _node.Stats.Entries.UnsavedChanges) ? Dump : ExportTargets.None;
 
         // A new increment may need an entry of the log, and so a leader.
         return _node.Status.LeaderId == 0 ? dump : dump | DueAppended;
-    }
-
-    /// <summary>The caller holds the lock.</summary>
-    /// <param name="ended">Runs under the lock, whatever the outcome.</param>
-    private Task<AdminOutcome> Enqueue(Func<Task<AdminOutcome>> job, Action? ended = null)
-    {
-        _scheduled?.Cancel();
-        _scheduled = null;
-        var run = RunAsync(_last);
-        _last = run;
-        return run;
-
-        async Task<AdminOutcome> RunAsync(Task earlier)
-        {
-            await earlier.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            try
-            {
-                _stop.Token.ThrowIfCancellationRequested();
-                return await job();
-            }
-            catch (Exception e) when (e is OperationCanceledException or NodeStoppedException)
-            {
-                return new AdminOutcome(false, "the node is shutting down");
-            }
-            catch (Exception e)
-            {
-                _node.Fail(e);
-                return new AdminOutcome(false, e.Message);
-            }
-            finally
-            {
-                lock (_lock)
-                {
-                    ended?.Invoke();
-                }
-            }
-        }
     }
 
     private void ShowSaving(bool isSaving)
@@ -341,7 +301,7 @@ internal sealed class RdbExport : IRdbExport
 
     private Task<AdminOutcome> SaveWithBackupAsync() => PersistenceCommands.CountSaveAsync(_node.Stats, async () =>
     {
-        var export = await ExportAsync(Dump | DueAppended, _stop.Token);
+        var export = await ExportAsync(Dump | DueAppended, _queue.Stopping);
         var backup = await _node.SnapshotAsync();
         return export.Ok ? backup : export;
     });
@@ -357,7 +317,7 @@ internal sealed class RdbExport : IRdbExport
         }
 
         await PersistenceCommands.ShrinkAsync(_node);
-        var outcome = await ExportAsync(ExportTargets.AppendOnly, _stop.Token);
+        var outcome = await ExportAsync(ExportTargets.AppendOnly, _queue.Stopping);
         lock (_lock)
         {
             _status = _status with { LastRewriteSeconds = (long)Stopwatch.GetElapsedTime(_status.RewriteBegan).TotalSeconds };

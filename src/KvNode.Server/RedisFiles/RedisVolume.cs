@@ -55,9 +55,8 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     {
         using var target = NewTarget();
         var files = options.RedisFiles;
-        var noted = _loaded.Read();
         var found = files.FindAny(options.DataDirectory);
-        if (noted.Length > 0 && (options.HasJoin || target.FindNodeData() is not null))
+        if (_loaded.Exists && (options.HasJoin || target.FindNodeData() is not null) && _loaded.Read(isStrict: true) is [_, ..] noted)
         {
             RequireUnchanged(noted);
             if (found is not null && !_loaded.Covers(noted, found))
@@ -120,7 +119,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
 
         SkipFileBeside(reason);
-        if (isAlone && _loaded.Read().Length == 0)
+        if (isAlone && _loaded.Read(isStrict: false).Length == 0)
         {
             state.Begin();
             _watched = state;
@@ -261,7 +260,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
     }
 
-    private void RequireUnchanged(string[] noted)
+    private void RequireUnchanged(NotedFile[] noted)
     {
         if (_loaded.FindChanged(noted) is { } changed)
         {
@@ -321,7 +320,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     private void Load(FileLoadOrder order, Action<Exception> fatal)
     {
         var clock = Stopwatch.StartNew();
-        string[] lines = [.. FileLoad.PathsOf(order.Path).Select(_loaded.Describe)];
+        NotedFile[] lines = [.. FileLoad.PathsOf(order.Path).Select(_loaded.Describe)];
         using var target = NewTarget();
         target.Begin();
         try
