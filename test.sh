@@ -180,7 +180,7 @@ run_conformance() {
 
 run_conformance_and_crash() {
     run_conformance KvNode.Conformance -trait- Kind=Timing
-    ! wants cluster || run_tests cluster KvNode.Crash.Tests KvNode.Crash.Tests -class- '*.RollbackTests'
+    ! wants cluster || run_tests cluster KvNode.Crash.Tests KvNode.Crash.Tests -class- '*.RollbackTests' -class- '*.UnfinishedUpgradeTests'
 }
 
 # These tests wait for much of their time, so two projects share the machine. Their collections Timing follow, one at a time.
@@ -217,9 +217,10 @@ run_deployment_tests() {
     ! wants rehearsal || run_tests rehearsal KvNode.Rehearsal KvNode.Rehearsal
     await_started
     if wants release; then
-        KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Crash.Tests.Rollback KvNode.Crash.Tests -class '*.RollbackTests'
-        KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Cluster.Tests.Search KvNode.Cluster.Tests \
-            -method '*.IndexesOfTheLastReleaseAnswerThroughAnUpgrade' -explicit only
+        KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Crash.Tests.Rollback KvNode.Crash.Tests \
+            -class '*.RollbackTests' -class '*.UnfinishedUpgradeTests'
+        KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0) run_tests release KvNode.Cluster.Tests.Upgrade KvNode.Cluster.Tests \
+            -method '*.IndexesOfTheLastReleaseAnswerThroughAnUpgrade' -class '*.CertificateAccessTests' -explicit only
     fi
 }
 

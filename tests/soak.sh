@@ -71,7 +71,7 @@
 #                     no write is lost, and memory, descriptors and files level off. It needs root and eight minutes at least, and is meant for 60.
 #                     It takes KVNODE_FAULTS too, and Soaks leaves it out
 #   EarlierProgramTests
-#                     the last release, built from the git history, node by node to today's; older ones until a quorum is upgraded; takes its own time
+#                     the last release, built from the git history, node by node to today's; older ones by a stop of all nodes; takes its own time
 #   Containers.KubernetesTests
 #                     the chart: rollbacks, a lost majority, a restore from S3; takes its own time
 #   Model             tests/model/check.sh: the model of consensus with larger bounds; takes its own time

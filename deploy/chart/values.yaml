@@ -18,7 +18,7 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
-# Keeps the cluster level from rising above this one, so that "helm rollback" can undo an upgrade. Release 1.5.0 has level 6, which is the lowest; 0 is no hold.
+# Keeps the cluster level from rising above this one, so that "helm rollback" can undo an upgrade. Release 1.6.0 has level 7, which is the lowest; 0 is no hold.
 holdClusterLevel: 0
 
 # Kubernetes refuses a later change of the size or the class.

@@ -43,7 +43,7 @@ internal static class ClusterLevel
 
     /// <summary>The lowest level at which this program serves: that of the last release. Nodes of a lower level cannot connect, no hold can be
     /// lower, and a cluster of an earlier release rises to it before its first new write. Old log entries still replay at their own level.</summary>
-    public const int Minimum = Sixth;
+    public const int Minimum = Seventh;
 
     private const int Newest = Eighth;
 

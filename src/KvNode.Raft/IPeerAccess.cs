@@ -12,6 +12,6 @@ public interface IPeerAccess
     /// <summary>The hashes that this node shows to others, the most promising first.</summary>
     IEnumerable<byte[]> OwnPasswords { get; }
 
-    /// <summary>A member of another shard has this address.</summary>
-    bool IsOfOtherShard(string address);
+    /// <summary>For each other shard, the addresses of its members.</summary>
+    IEnumerable<string[]> OtherShards { get; }
 }

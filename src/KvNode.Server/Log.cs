@@ -344,9 +344,9 @@ internal static partial class Log
     public static partial void LinesTaken(ILogger logger, string names);
 
     [LoggerMessage(1025, LogLevel.Warning,
-        "These lines of this node apply once {Condition}: {Names}. Until then the earlier users and passwords hold. "
+        "These lines of this node apply once most voters have them: {Names}. Until then the earlier users and passwords hold. "
         + "ACL LOAD and CONFIG SET requirepass change them at once")]
-    public static partial void LinesWait(ILogger logger, string condition, string names);
+    public static partial void LinesWait(ILogger logger, string names);
 
     [LoggerMessage(1026, LogLevel.Warning,
         "The cluster has not taken these lines yet: {Names}. If a single node serves no client meanwhile, undo the edit and restart it. The cause: {Problem}")]

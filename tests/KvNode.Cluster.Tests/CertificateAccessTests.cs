@@ -94,22 +94,79 @@ public sealed class CertificateAccessTests : IDisposable
         Expect(Start(_member, flags, nodes[2].Port), "later", "GET", "a");
     }
 
-    [Fact]
-    public void LevelSevenWaitsForAMemberWhoseCertificateLacksItsHost()
+    /// <summary>The last release keeps such a cluster at level 6. Two upgraded members would raise the level, and shut the third one out.</summary>
+    [Fact(Explicit = true)]
+    public void AnUpgradeWaitsForAMemberWhoseCertificateLacksItsHost()
     {
-        var (nodes, flags) = StartThree(Environment.GetEnvironmentVariable("KVNODE_RELEASE_1_5_0"), "--hold-cluster-level", "6");
-        for (var at = 2; at >= 0; at--)
+        var earlier = Tool.OfVariable("KVNODE_RELEASE_1_6_0", "release 1.6.0");
+        var (nodes, flags) = StartThree(earlier, "--hold-cluster-level", "6");
+        Restart(2, _application, earlier);
+        Restart(1, _member, earlier);
+        Restart(0, _member, earlier);
+        Expect(nodes[0], "cluster_level:6", "INFO", "raft");
+
+        // The operator goes on to a second member, against the advice.
+        Assert.Contains("still runs an earlier one", Refusal(0, _member), StringComparison.Ordinal);
+        Expect(nodes[1], "+OK", "SET", "b", "two are left");
+        Assert.Contains(AddressOf(nodes[2]), Refusal(1, _member).Split("held back by")[1].Split("This release")[0], StringComparison.Ordinal);
+        Assert.Contains("its certificate does not name the host", Refusal(2, _application), StringComparison.Ordinal);
+
+        // The way back, and then the steps of the message.
+        for (var at = 0; at < nodes.Length; at++)
         {
-            Assert.Equal(0, nodes[at].Terminate());
-            nodes[at] = Start(at == 2 ? _application : _member, flags, nodes[at].Port);
-            Expect(nodes[at], "+OK", "SET", "b", $"{at}");
+            nodes[at] = Start(at == 2 ? _application : _member, flags, nodes[at].Port, earlier);
         }
 
-        Array.ForEach(nodes, node => Assert.Contains(AddressOf(nodes[2]), node.LogWith("holds back cluster level 7"), StringComparison.Ordinal));
-        Expect(nodes[2], "+OK", "SET", "b", "held");
+        Expect(nodes[2], "two are left", "GET", "b");
         Expect(nodes[0], "cluster_level:6", "INFO", "raft");
-        Assert.Equal(0, nodes[2].Terminate());
-        Expect(Start(_member, flags, nodes[2].Port), "cluster_level:7", "INFO", "raft");
+        _ = nodes[2].LogWith("its certificate does not name the host");
+        Restart(2, _member, earlier);
+        Expect(nodes[0], "cluster_level:7", "INFO", "raft");
+        for (var at = 0; at < nodes.Length; at++)
+        {
+            Restart(at, _member, program: null);
+        }
+
+        Expect(nodes[0], "cluster_level:8", "INFO", "raft");
+        Expect(nodes[2], "data", "GET", "a");
+
+        void Restart(int at, IssuedCertificate shown, string? program)
+        {
+            Assert.Equal(0, nodes[at].Terminate());
+            nodes[at] = Start(shown, flags, nodes[at].Port, program);
+            Expect(nodes[at], "+OK", "SET", "c", $"{at}");
+        }
+
+        string Refusal(int at, IssuedCertificate shown)
+        {
+            Assert.Equal(0, nodes[at].Terminate());
+            var refused = Start(shown, flags, nodes[at].Port);
+            Assert.Equal(ExitCodes.JoinRefused, refused.WaitForExit());
+            return refused.LogWith("cannot be upgraded yet");
+        }
+    }
+
+    [Fact]
+    public void AMemberOfAnotherShardNeedsOnlyItsAddress()
+    {
+        var balancer = Ports.Free();
+        string[] flags = ["--cluster-mode", .. FirstPassword, "--balancer-addr", $"127.0.0.1:{balancer}"];
+        var (first, second) = (Start(_member, ["--cluster-mode", .. FirstPassword]), Start(_member, flags));
+        Expect(first, "+OK", "SET", "a", "data");
+        Expect(second, "+OK", "CLUSTER", "MEET", "127.0.0.1", $"{first.Port}");
+        Expect(second, "cluster_state:ok", "CLUSTER", "INFO");
+
+        // A data port changes only its own shard, so the second one knows no administrator's password of the first any more.
+        Assert.Equal(0, second.Terminate());
+        Expect(first, "+OK", "ACL", "SETUSER", "default", "resetpass", ">second");
+        second = Start(_member, flags, second.Port);
+        Expect(second, "cluster_state:ok", "CLUSTER", "INFO");
+        _password = "second";
+        Expect(first, "+OK", "ACL", "SETUSER", "app", "on", ">of-app", "~*", "+get");
+        _password = "first";
+        Expect(second, "+OK", "ACL", "SETUSER", "app", "on", ">of-app", "~*", "+get");
+        Assert.True(SpinWait.SpinUntil(() => Talk(balancer, shown: null, [["AUTH", "app", "of-app"], ["GET", "a"]]).Contains("data", StringComparison.Ordinal), TimeSpan.FromMinutes(1)));
+        Assert.DoesNotContain(NoMember, first.ErrorText, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -67,25 +67,6 @@ public sealed class EditedLineTests : IDisposable
         cluster.RequireEqualStates();
     }
 
-    [Fact]
-    public void AnEditUnderAHoldWaitsAndAppliesWhenTheHoldEnds()
-    {
-        using var cluster = Start(Open + "user ann on >a\n", "--hold-cluster-level", "6");
-        foreach (var node in cluster.Nodes)
-        {
-            Edit(node, Open);
-            _ = node.Process.LogWith(Waits + " and the cluster has level 7: ann.");
-        }
-
-        Assert.True(Accepts(cluster.Nodes[0], "ann", "a"));
-        foreach (var node in cluster.Nodes)
-        {
-            Restart(node, node.Arguments[..^2]);
-        }
-
-        cluster.WaitUntil(() => !Accepts(cluster.Nodes[0], "ann", "a"), "the edit is lost");
-    }
-
     private static bool Accepts(ClusterNode node, string user, string password)
     {
         var reply = "";

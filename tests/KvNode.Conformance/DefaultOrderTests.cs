@@ -12,7 +12,7 @@ public sealed class DefaultOrderTests : IDisposable
 
     [Theory]
     [InlineData("", "redis")]
-    [InlineData("--hold-cluster-level 6", "redis")]
+    [InlineData("--hold-cluster-level 7", "redis")]
     [InlineData("--collection-order redis", "redis")]
     [InlineData("--collection-order bytes", "bytes")]
     public void TheFirstOrderOutlastsItsFlag(string flags, string order)

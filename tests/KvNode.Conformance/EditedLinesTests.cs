@@ -22,12 +22,11 @@ public sealed class EditedLinesTests : IDisposable
     }
 
     [Theory]
-    [InlineData("--acl-file", "7")]
-    [InlineData("--acl-file", "6")]
-    [InlineData("--config", "7")]
-    public void ARemovedUserIsGoneAtTheFirstReplyAndOnlyACommandBringsItBack(string flag, string level)
+    [InlineData("--acl-file")]
+    [InlineData("--config")]
+    public void ARemovedUserIsGoneAtTheFirstReplyAndOnlyACommandBringsItBack(string flag)
     {
-        string[] flags = [flag, FilePath, "--hold-cluster-level", level];
+        string[] flags = [flag, FilePath];
         Restart(Admin + Ann + "user ben on >b ~* +@all\n", flags);
         Assert.Equal("+OK +OK", Ask("AUTH main", "ACL SETUSER made on >m"));
 
@@ -71,17 +70,12 @@ public sealed class EditedLinesTests : IDisposable
     }
 
     [Fact]
-    public void ALineWithDatabasesWaitsForTheEndOfAHold()
+    public void ALineWithDatabasesOrALimitApplies()
     {
         const string Limited = "user ann on >a ~* db=3 +@all maxclients=5\n";
-        string[] held = ["--acl-file", FilePath, "--hold-cluster-level", "6"];
-        Restart(Admin + Ann, held);
-        Restart(Admin + Limited + "user ben on >b\n", held);
-        _ = _node!.LogWith("need cluster level 7");
-        Assert.Equal("+OK -ERR +OK +OK nil", Ask("AUTH main", "ACL LOAD", "AUTH ben b", "AUTH ann a", "GET k"));
-
-        Restart(text: null, "--acl-file", FilePath);
-        RedisServers.Until(() => Ask("AUTH ann a", "GET k", "SELECT 3", "GET k") == "+OK -NOPERM +OK nil", static () => "the line applies");
+        Restart(Admin + Ann, "--acl-file", FilePath);
+        Restart(Admin + Limited, "--acl-file", FilePath);
+        Assert.Equal("+OK -NOPERM +OK nil", Ask("AUTH ann a", "GET k", "SELECT 3", "GET k"));
 
         // A limit alone is an edit too.
         Restart(Admin + Limited.Replace('5', '1'), "--acl-file", FilePath);
@@ -180,22 +174,6 @@ public sealed class EditedLinesTests : IDisposable
         _ = _node.LogWith("Listening on");
         Assert.Equal("+OK +OK -ERR +OK", Ask("AUTH main", "ACL SETUSER ann on >a", "ACL SAVE", "AUTH ann a"));
         Assert.Equal(Admin, File.ReadAllText(FilePath));
-    }
-
-    /// <summary>Release 1.5.0 leaves neither notes nor records.</summary>
-    [Fact]
-    public void AFirstStartOnlyRecordsTheLinesAndNamesThoseThatDiffer()
-    {
-        Restart(Admin + Ann + "user ben on >b\n", "--acl-file", FilePath, "--hold-cluster-level", "6");
-        _node!.Kill9();
-        File.Delete(_directory.Sub("data/access-lines"));
-        Restart(Admin + "user ann on >edited ~* +@all\n", "--acl-file", FilePath);
-        _ = _node.LogWith(Differ + "ann.");
-        _ = _node.LogWith("users that --acl-file lacks: ben.");
-        Assert.Equal("+OK +OK", Ask("AUTH ann a", "AUTH ben b"));
-
-        Restart(Admin + "user ann on >later ~* +@all\n", "--acl-file", FilePath);
-        Assert.Equal("-WRONGPASS +OK", Ask("AUTH ann a", "AUTH ann later"));
     }
 
     [Fact]

@@ -49,26 +49,6 @@ public sealed class FencingTokenTests(FencingTokenTests.Export export) : IClassF
         Assert.Contains("raiserev", piped.Errors + piped.Text, StringComparison.OrdinalIgnoreCase);
     }
 
-    [Fact]
-    public void AHeldClusterLoadsTheKeysAndSaysHowToRaiseTheTokensLater()
-    {
-        string revision;
-        using (var held = NodeProcess.Start(_directory.Sub("held"), "--hold-cluster-level", "6"))
-        {
-            var piped = Pipe(held.Port);
-            Assert.Contains("errors: 1,", piped.Text, StringComparison.Ordinal);
-            revision = (piped.Errors + piped.Text).Split("and send RAISEREV ")[1].Split('\n')[0].Trim();
-            using var early = held.Connect();
-            Assert.InRange(early.Call("GETREV", "kept")[1].Integer, 1, export.LastToken);
-        }
-
-        using var node = NodeProcess.Start(_directory.Sub("held"));
-        using var client = node.Connect();
-        RedisServers.Until(() => client.Text("RAISEREV", revision) == "+OK");
-        Assert.Equal("+OK", client.Text("SET", "lock", "next"));
-        Assert.True(client.Call("GETREV", "lock")[1].Integer > export.LastToken);
-    }
-
     [Theory]
     [InlineData(Oracle.Redis7)]
     [InlineData(Oracle.Redis8)]

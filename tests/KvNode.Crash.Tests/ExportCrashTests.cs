@@ -6,7 +6,7 @@ namespace KvNode.Crash.Tests;
 /// <summary>A node in the place of <c>redis-server</c> is killed, or loses power, while its export replaces Redis's files.</summary>
 public sealed class ExportCrashTests : IDisposable
 {
-    private static readonly string[] Flags = ["--appendonly", "yes", "--hold-cluster-level", $"{ClusterLevel.Sixth}"];
+    private static readonly string[] Flags = ["--appendonly", "yes", "--hold-cluster-level", $"{ClusterLevel.Minimum}"];
 
     private readonly TempDirectory _directory = new("export-crash");
 
@@ -17,7 +17,7 @@ public sealed class ExportCrashTests : IDisposable
     [InlineData(true)]
     public void AfterEachStepRedisLoadsOneStateAndANodeStarts(bool isRolledBack) => Seeds.Run(nameof(ExportCrashTests), random =>
     {
-        var program = isRolledBack ? RecordedRelease.ProgramOf(RecordedRelease.Seventh) : Repository.UnconfinedNodeBinary;
+        var program = isRolledBack ? RecordedRelease.ProgramOf(RecordedRelease.Last) : Repository.UnconfinedNodeBinary;
         var journal = Export(out var begin);
         var image = new CrashImage(journal);
         var cuts = Enumerable.Range(begin + 1, journal.Records.Count - begin).Where(cut => IsStep(journal.Records[cut - 1])).ToArray();

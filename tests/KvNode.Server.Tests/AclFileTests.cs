@@ -185,10 +185,6 @@ public sealed class AclFileTests : IDisposable
         using var node = NewNode();
         using var admin = node.Connect();
         const string Text = Admin + "user a on nopass db=4,3 maxclients=2 work-budget=50 (resetdbs +get)\n";
-        var control = (FakeNode)node.Services.Node;
-        control.Status = control.Status with { Level = ClusterLevel.Sixth };
-        Assert.Contains("user 'a': db=, resetdbs, work-budget= and maxclients= need cluster level 7", Load(admin, Text), StringComparison.Ordinal);
-        control.Status = control.Status with { Level = ClusterLevel.Seventh };
         Assert.Equal(Ok, Load(admin, Text));
         var before = admin.Ask("ACL", "LIST");
         Assert.Contains("db=3,4 -@all work-budget=50 maxclients=2 (resetchannels resetdbs -@all +get)", before, StringComparison.Ordinal);

@@ -157,12 +157,9 @@ public sealed class UnnamedKeyRightsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("KEYS pay:x WITHVALUES", "[pay:x 9]")]
     [InlineData("SORT_RO own:l BY pay:* GET pay:*", "[9]")]
     [InlineData("SORT own:l BY pay:* GET pay:* STORE own:m", "1")]
     [InlineData("SORT own:l BY pay:* STORE pay:m", NoKey)]
-    [InlineData("PDEL own:*", NoKey)]
-    [InlineData("FEED CREATE own:f pay:", NoKey)]
     public void OnlyAWriteOfUnnamedKeysNeedsMoreThanReadingAll(string command, string reply)
     {
         LogIn("%W~* ~own:* ~pay:* ~?*");

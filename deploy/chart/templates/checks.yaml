@@ -42,6 +42,16 @@
 {{- fail "tls.existingSecret and tls.issuerRef each name the certificate: give one of them" }}
 {{- end }}
 
+{{- /* The first new pod of a cluster below the minimum level would not start, and the rolling update would hang with one member less. */}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if dig "spec" "replicas" 0 $installed }}
+{{- range (first $installed.spec.template.spec.containers).env }}
+{{- if and (eq .name "KVNODE_HOLD_CLUSTER_LEVEL") (lt (int .value) 7) }}
+{{- fail (printf "the cluster is held at level %s, and this release needs level 7. First upgrade to the chart of 1.6.0 with holdClusterLevel=0" .value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- /* Fewer pods than volumes, all of them empty, would begin a second cluster. */}}
 {{- if and .Release.IsInstall (not .Values.restore.from) }}
 {{- $kept := list }}

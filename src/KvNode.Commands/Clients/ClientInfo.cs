@@ -30,9 +30,6 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>Its commands come from a front at another shard. This node knows the client's address, but not its name.</summary>
     public bool HasFarFront { get; init; }
 
-    /// <summary>Its commands come from a front at another shard, which runs release 1.5.0.</summary>
-    public bool HasEarlierFront { get; init; }
-
     /// <summary>A front takes its commands to all shards. Over HTTP it may have one without <see cref="IsAtBalancerPort"/>, and then sees its node as it is.</summary>
     public bool HasFront { get; init; }
 

@@ -288,7 +288,7 @@ internal sealed class ScriptRunner : IFeature
 
         // Only the node gives the reply of a hand-over, and the session must recognize it.
         var isOwnReply = isForFront && !outcome.Reply.AsSpan().SequenceEqual(ShardCheck.HandingOverReply);
-        Answer(isOwnReply ? outcome with { Reply = ScriptErrorMark.Add(outcome.Reply, ClientInfo.Behind(reply)) } : outcome, reply);
+        Answer(isOwnReply ? outcome with { Reply = ScriptErrorMark.Add(outcome.Reply) } : outcome, reply);
     }
 
     /// <summary>A script that a shard has refused a command keeps none of its writes. From cluster level 7 on it may catch the error and go on, as in

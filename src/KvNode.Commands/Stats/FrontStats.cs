@@ -35,8 +35,7 @@ internal sealed class FrontStats
 /// <summary>Another shard's answer to <see cref="FrontStats.AskOtherShards"/>.</summary>
 /// <param name="Members">Their number.</param>
 /// <param name="Words">Null: it has given no report.</param>
-/// <param name="IsOlder">Its release lacks the report.</param>
-internal sealed record ShardReport(string Name, int Members, byte[][]? Words, bool IsOlder);
+internal sealed record ShardReport(string Name, int Members, byte[][]? Words);
 
 /// <summary>A line of INFO keyspace.</summary>
 /// <param name="Timed">Keys with fields that expire.</param>

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
@@ -261,10 +260,7 @@ internal static class AclCommands
 
         if (cx.State.Users.TryChange(cx.Db, cx.Args[2], rules, cx.Level) is { } problem)
         {
-            // The entry's result keeps the words of its level. Only the client learns of the remedy.
-            var level = cx.Level;
-            var newer = ClientInfo.Behind(cx.Reply) is null ? null : rules.Find(rule => UserRights.LevelOf(rule) > level);
-            RespError.Because(cx.Reply, newer is null ? problem : RuleProblem.Of(newer, RuleProblem.Level));
+            RespError.Because(cx.Reply, problem);
         }
         else
         {

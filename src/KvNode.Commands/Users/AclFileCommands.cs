@@ -86,11 +86,6 @@ internal static class AclFileCommands
             throw new TextFileException($"{path}: the file names no user, so nobody would need a password.");
         }
 
-        if (listed.FirstOrDefault(user => user.Rights.Level > Math.Max(cx.Node.Level, ClusterLevel.Minimum)) is { } newer)
-        {
-            throw new TextFileException($"{path}: user '{ByteText.Decode(newer.Name)}': {RuleProblem.Level}.");
-        }
-
         // As in Redis, a file without the user default gives that user all rights.
         var hasDefault = listed.Any(static user => user.Name == User.DefaultName);
         ListedUser[] users = hasDefault ? [.. listed] : [.. listed, new(User.DefaultName, UserRights.From(["reset", .. UserRights.OfDefault().Rules]))];

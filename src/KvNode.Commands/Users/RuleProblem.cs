@@ -22,8 +22,6 @@ internal static class RuleProblem
 
     public const string DatabaseRange = "The provided database ID is out of range";
 
-    public const string Level = "db=, resetdbs, work-budget= and maxclients= need cluster level 7. Upgrade all members, and end the hold";
-
     public const string LimitInSelector = "work-budget= and maxclients= belong to the whole user, so they cannot stand in a selector";
 
     public const string NoSuchPassword = "The password you are trying to remove from the user does not exist";

@@ -319,7 +319,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         }
 
         _isNewcomer = !state.Membership.Contains(start.NodeId);
-        Build(machine, log, apply, start with { Level = CallerRules.LevelToReport(_options, state.Membership, Note) }, state, new SeatFiles(data, identity));
+        Build(machine, log, apply, start with { Level = _options.ReportedLevel(state.Membership.Level) }, state, new SeatFiles(data, identity));
     }
 
     private WriteAheadLog OpenFiles(IDisk data, IReplicatedStateMachine machine, out NodeIdentity identity)
@@ -339,12 +339,13 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     private void Build(
         IReplicatedStateMachine machine, WriteAheadLog log, ApplyStage apply, NodeStart start, EngineState state, SeatFiles seatFiles)
     {
+        var identity = _identity!;
+        _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, start.Level) { LevelMin = _options.LevelMin });
+        UpgradeCheck.Run(_options, _links, start.NodeId, state.Membership, _end);
         var core = new RaftCore(EngineOptions.OfCore(_options, start.NodeId), EngineStart.State(log, apply.AppliedIndex, state.Membership) with { IsBootstrapping = IsFounding });
         _core = new CoreMailbox(_mailbox, core);
         _persist = new PersistStage(log, PersistOptions.Of(_options, machine), OnPersisted);
         _oldLog = new OldLog(log, machine, apply, Note, Fail, _isStopping);
-        var identity = _identity!;
-        _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, start.Level) { LevelMin = _options.LevelMin });
         _transfers = new SnapshotTransfers(
             _options.DataDirectory, machine, _core, apply, _links, DiskRoom.Of(_options.DataDirectory),
             Note, Fail, TimeProvider.System, () => _log!.FirstIndex);
@@ -352,7 +353,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         _seats = new Seats(_options, seatFiles, seatHost, core, () => apply.Names);
 
         // Before the driver, which names the peers: what comes from them waits in the mailbox.
-        _links.Start(new Sink(this, _options.Access is { } access ? new CallerRules(_options, access, seatHost, _seats.Book, start.Level, () => _joiner?.Inviter) : null));
+        _links.Start(new Sink(this, _options.Access is { } access ? new CallerRules(_options, access, seatHost, _seats.Book, () => _joiner?.Inviter) : null));
         var driver = new RaftDriver(
             EngineOptions.OfDriver(_options),
             new DriverParts
@@ -388,13 +389,12 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             core.Campaign();
         }
 
-        var persist = _persist;
         _turn = () => driver.Turn(Now());
         _turnHere = () => driver.Turn(Now(), LogWriter.Thread);
         _turnBeforeWrite = () => driver.Turn(Now(), LogWriter.Caller);
         _wantsProposals = () => driver.WantsProposals;
         _waitMilliseconds = WaitMilliseconds;
-        _mustWrite = () => _stopping || persist.HasWork;
+        _mustWrite = () => _stopping || _persist.HasWork;
         // Last: who sees it may use the rest.
         Volatile.Write(ref _driver, driver);
     }

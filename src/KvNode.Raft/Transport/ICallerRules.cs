@@ -3,7 +3,7 @@ namespace KvNode.Raft.Transport;
 /// <summary>The engine's knowledge for the <see cref="CallerCheck"/>. Any thread.</summary>
 internal interface ICallerRules
 {
-    /// <summary>False: the node is in no cluster, or in one whose level is too low for the check.</summary>
+    /// <summary>False: the node is in no cluster.</summary>
     bool IsInForce { get; }
 
     IPeerAccess Access { get; }
@@ -13,7 +13,4 @@ internal interface ICallerRules
 
     /// <summary>Asks the known members whether the cluster has a member at this address, because this node may have missed its addition. It takes two seconds at most.</summary>
     Task<bool> IsVouchedForAsync(string address);
-
-    /// <summary>The check is not in force, and would refuse this caller's certificate.</summary>
-    void OnMisnamed(PeerIdentity caller);
 }

@@ -37,7 +37,7 @@ internal static class ShardReports
     /// <returns>False after the reply has the error.</returns>
     public static async ValueTask<bool> TryResetAsync(AsyncContext cx, string report)
     {
-        var silent = Array.FindAll(await AskAsync(cx.Node, report), static shard => shard is { Words: null, IsOlder: false });
+        var silent = Array.FindAll(await AskAsync(cx.Node, report), static shard => shard.Words is null);
         if (silent.Length > 0)
         {
             RespError.Say(cx.Reply, $"UNKNOWN the change may have missed these shards: {string.Join(", ", silent.Select(static shard => shard.Name))}");
@@ -77,9 +77,6 @@ internal static class ShardReports
                 break;
         }
     }
-
-    /// <summary>Says why a shard's part of a report is missing.</summary>
-    public static string Lack(ShardReport shard) => $"shard {shard.Name} {(shard.IsOlder ? "runs an older release" : "does not answer")}";
 
     private static void WriteEntries(AsyncContext cx, CommandLog.Entry[] entries) =>
         cx.Reply.Bulks(Array.ConvertAll(CommandLogCommands.WithNodes(cx.Control, entries), static entry => entry.Encode()));

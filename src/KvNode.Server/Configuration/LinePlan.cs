@@ -28,7 +28,7 @@ internal sealed class LinePlan
 
     /// <param name="view">Opened before the users are read, so that the transaction fails if they change meanwhile.</param>
     /// <param name="lists">Of the voters that have answered.</param>
-    public LinePlan(KeyspaceView view, ClusterState state, IEnumerable<LineList> lists, int voters, int level)
+    public LinePlan(KeyspaceView view, ClusterState state, IEnumerable<LineList> lists, int voters)
     {
         _state = state;
         _bytes = state.Users.Bytes;
@@ -53,7 +53,7 @@ internal sealed class LinePlan
             {
                 var ofLines = votes.Aggregate(Array.Empty<ulong>(), static (all, line) => Grants.Join(line.Record.Grants, all));
                 var agreedLine = votes.First() with { Record = votes.First().Record with { Grants = ofLines } };
-                Add(agreedLine, Grants.Join(ofLines, record?.Grants ?? []), applies, level);
+                Add(agreedLine, Grants.Join(ofLines, record?.Grants ?? []), applies);
             }
         }
     }
@@ -67,15 +67,8 @@ internal sealed class LinePlan
     /// <summary>Lines that wait, because the users would exceed <see cref="CommandLimits.UsersBytesMax"/>.</summary>
     public List<AccessLine> TooLong { get; } = [];
 
-    /// <summary>Lines that wait, because the cluster's level is too low for their rules.</summary>
-    public List<AccessLine> TooNew { get; } = [];
-
     /// <returns>Null: there is nothing to write.</returns>
-    public byte[]? Encode()
-    {
-        List<byte[][]> commands = _records.Count == 0 ? _commands : [.. _commands, ["ACL.LINES"u8.ToArray(), .. _records]];
-        return commands.Count == 0 ? null : OwnTransaction.Encode(commands, _watches, watchedKeys: 2);
-    }
+    public byte[]? Encode() => _records.Count == 0 ? null : OwnTransaction.Encode([.. _commands, ["ACL.LINES"u8.ToArray(), .. _records]], _watches, watchedKeys: 2);
 
     private static byte[] Watches(KeyspaceView view)
     {
@@ -115,14 +108,8 @@ internal sealed class LinePlan
         return UserRights.From(rules);
     }
 
-    private void Add(AccessLine line, ulong[] grants, bool applies, int level)
+    private void Add(AccessLine line, ulong[] grants, bool applies)
     {
-        if (applies && line is { UserName: not null, Password: null, Text.Length: > 0 } && line.Rights.Level > level)
-        {
-            TooNew.Add(line);
-            return;
-        }
-
         var present = line.UserName is { } name ? _state.Users.Find(name) : null;
         grants = Grants.Join(grants, present is null ? [] : Grants.Of(present.Name, present.Rights));
         if (applies && !line.HoldsIn(_state) && !TryApply(line, present?.Rights, grants))
@@ -132,11 +119,8 @@ internal sealed class LinePlan
         }
 
         Decided.Add(line);
-        if (level >= ClusterLevel.Seventh)
-        {
-            _records.Add(Encoding.Latin1.GetBytes(line.Key));
-            _records.Add((line.Record with { Grants = Grants.Join(grants, line.OwnGrants) }).Encode());
-        }
+        _records.Add(Encoding.Latin1.GetBytes(line.Key));
+        _records.Add((line.Record with { Grants = Grants.Join(grants, line.OwnGrants) }).Encode());
     }
 
     /// <returns>False: the users have no room for it.</returns>

@@ -7,15 +7,14 @@ namespace KvNode.Server.Configuration;
 /// <summary>Tells the operator which lines of a node wait or have no effect, and what to do about them.</summary>
 internal static class LineReport
 {
-    /// <param name="canApply">False: the cluster's level is too low for edited lines.</param>
     /// <param name="hasAclFile">The file may be empty, and then has no line.</param>
-    public static void Write(ILogger log, LineList own, ClusterState state, bool canApply, bool hasAclFile)
+    public static void Write(ILogger log, LineList own, ClusterState state, bool hasAclFile)
     {
         var read = own.Lines.Where(static line => line.Text is not null).ToList();
         var differing = read.Where(line => !line.HoldsIn(state)).ToLookup(static line => line.State == LineState.Settled);
         if (differing[false].ToList() is [_, ..] waiting)
         {
-            Log.LinesWait(log, canApply ? "most voters have them" : "most voters have them and the cluster has level 7", AccessLine.NamesOf(waiting));
+            Log.LinesWait(log, AccessLine.NamesOf(waiting));
         }
 
         if (differing[true].Where(static line => line.UserName is not null).ToList() is [_, ..] overtaken)

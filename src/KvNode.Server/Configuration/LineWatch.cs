@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;
@@ -15,8 +14,7 @@ namespace KvNode.Server.Configuration;
 
 /// <summary>Gives the cluster the edited lines of users, <c>--requirepass</c> and <c>rename-command</c>, once most voters have them.</summary>
 /// <remarks>Each node knows its <see cref="OwnLines"/>. The leader reads those of all voters (<see cref="LineSurvey"/>) and proposes a
-/// <see cref="LinePlan"/>, so an edit needs no follower that forwards writes. Several voters need cluster level 7 for that. A node that is alone
-/// decides at any level, before it listens.</remarks>
+/// <see cref="LinePlan"/>, so an edit needs no follower that forwards writes. A node that is alone decides before it listens.</remarks>
 internal sealed class LineWatch : IAsyncDisposable
 {
     private readonly RaftEngine _engine;
@@ -91,7 +89,7 @@ internal sealed class LineWatch : IAsyncDisposable
             AddRemovals();
             if (await TryDecideAsync(status))
             {
-                Report(canDecide: true);
+                Report();
                 return;
             }
         }
@@ -176,8 +174,7 @@ internal sealed class LineWatch : IAsyncDisposable
             }
 
             AddRemovals();
-            var canDecide = _engine.ClusterLevel >= ClusterLevel.Seventh || status.Members.Count(static member => member.Voter) == 1;
-            if (status.LeaderId != status.NodeId || !canDecide)
+            if (status.LeaderId != status.NodeId)
             {
                 _planned = "";
                 _survey.Forget();
@@ -192,9 +189,9 @@ internal sealed class LineWatch : IAsyncDisposable
             }
 
             await SettleAsync();
-            if (!_isReported && (isJudged || !canDecide || !_own.Present.Lines.Any(IsWaiting) || !IsVoter(status)))
+            if (!_isReported && (isJudged || !_own.Present.Lines.Any(IsWaiting) || !IsVoter(status)))
             {
-                Report(canDecide);
+                Report();
             }
         }
         catch (OperationCanceledException)
@@ -203,10 +200,10 @@ internal sealed class LineWatch : IAsyncDisposable
         }
     }
 
-    private void Report(bool canDecide)
+    private void Report()
     {
         _isReported = true;
-        LineReport.Write(_log, _own.Present, _state, canDecide, _hasAclFile);
+        LineReport.Write(_log, _own.Present, _state, _hasAclFile);
         _ = _judged.TrySetResult();
     }
 
@@ -222,9 +219,8 @@ internal sealed class LineWatch : IAsyncDisposable
         var voters = status.Members.Where(static member => member.Voter).Select(static member => member.Id).ToList();
         var others = await _survey.CollectAsync(voters.Where(voter => voter != status.NodeId)).WaitAsync(_stop.Token);
         List<LineList> lists = voters.Contains(status.NodeId) ? [_own.Present, .. others.Values] : [.. others.Values];
-        var level = _engine.ClusterLevel;
-        var inputs = $"{status.Term} {level} {voters.Count} {string.Join(' ', lists.Select(static list => list.Version))}";
-        if (2 * lists.Count <= voters.Count || (inputs != _planned && !await TryRunPlanAsync(lists, voters.Count, level)))
+        var inputs = $"{status.Term} {voters.Count} {string.Join(' ', lists.Select(static list => list.Version))}";
+        if (2 * lists.Count <= voters.Count || (inputs != _planned && !await TryRunPlanAsync(lists, voters.Count)))
         {
             return false;
         }
@@ -234,12 +230,12 @@ internal sealed class LineWatch : IAsyncDisposable
         return true;
     }
 
-    private async Task<bool> TryRunPlanAsync(List<LineList> lists, int voters, int level)
+    private async Task<bool> TryRunPlanAsync(List<LineList> lists, int voters)
     {
         LinePlan plan;
         using (var view = _store.OpenView())
         {
-            plan = new LinePlan(view, _state, lists, voters, level);
+            plan = new LinePlan(view, _state, lists, voters);
         }
 
         var reply = plan.Encode() is { } transaction ? await OwnReply.ToAsync(_proposer!, transaction, isLong: true).WaitAsync(_stop.Token) : [];
@@ -266,11 +262,6 @@ internal sealed class LineWatch : IAsyncDisposable
         if (plan.TooLong.Count > 0)
         {
             Log.LinesNotTaken(_log, AccessLine.NamesOf(plan.TooLong), RuleProblem.TooLong);
-        }
-
-        if (plan.TooNew.Count > 0)
-        {
-            Log.LinesNotTaken(_log, AccessLine.NamesOf(plan.TooNew), RuleProblem.Level);
         }
 
         Settle(plan.Decided);

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Server.Admin;
 using KvNode.Storage;
@@ -11,12 +12,9 @@ internal sealed class NamespaceLines(Store store, ILogger log)
 {
     private readonly HashSet<string> _warnings = new(StringComparer.Ordinal);
 
-    /// <summary>The changes that the cluster level allows. While a namespace waits for its level, so do the limit and the policy from which it protects its keys.</summary>
-    public static List<(ClusterSetting Row, string Text)> FindDue(List<(ClusterSetting Row, string Text)> changes, int level)
-    {
-        var doLimitsWait = changes.Exists(change => change.Row.Level > level && IsOfLimits(change.Row.Name));
-        return changes.FindAll(change => change.Row.Level <= level && !(doLimitsWait && IsOfLimits(change.Row.Name)));
-    }
+    /// <summary>The changes that the cluster level allows. A cluster below the minimum rises to it before it takes a write.</summary>
+    public static List<(ClusterSetting Row, string Text)> FindDue(List<(ClusterSetting Row, string Text)> changes, int level) =>
+        changes.FindAll(change => change.Row.Level <= Math.Max(level, ClusterLevel.Minimum));
 
     /// <param name="settings">The cluster's present ones.</param>
     /// <returns>The names of the settings that stay as they are.</returns>

@@ -75,7 +75,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     /// <exception cref="IOException">The log refused them, or the notes cannot be written.</exception>
     public async Task BeginAsync(RaftEngine engine, Proposer proposer, bool knowsEditedLines)
     {
-        _leavesAccessLines = () => knowsEditedLines && !engine.IsFounding && (engine.ClusterLevel >= ClusterLevel.Seventh || engine.Status.Members.Count <= 1);
+        _leavesAccessLines = () => knowsEditedLines && !engine.IsFounding;
         var settings = ClusterSettings.Of(_store);
         WarnIfOverridden("timeout", _options.IdleSeconds, CommandLimits.IdleSeconds, settings.IdleSeconds);
         WarnIfOverridden("tcp-keepalive", _options.KeepAliveSeconds, CommandLimits.KeepAliveSeconds, settings.KeepAliveSeconds);

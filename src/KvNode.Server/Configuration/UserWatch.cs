@@ -74,7 +74,7 @@ internal sealed class UserWatch : IAsyncDisposable
             throw new TextFileException(objection);
         }
 
-        if (!_users.Default.Rights.IsOpen || (isAlone && await TryStoreAsync(proposer, engine.ClusterLevel)))
+        if (!_users.Default.Rights.IsOpen || (isAlone && await TryStoreAsync(proposer)))
         {
             return;
         }
@@ -133,7 +133,7 @@ internal sealed class UserWatch : IAsyncDisposable
             {
                 var isCurrent = engine.Status.LeaderId != 0 && await IsCurrentAsync(engine).WaitAsync(_stop.Token);
                 var storesOwn = isCurrent && (isAlone || (engine.IsFounding && RevisionOfDefault() == 0));
-                if (isCurrent && (!storesOwn || await TryStoreAsync(proposer, engine.ClusterLevel).WaitAsync(_stop.Token)))
+                if (isCurrent && (!storesOwn || await TryStoreAsync(proposer).WaitAsync(_stop.Token)))
                 {
                     _users.IsPending = false;
                     return true;
@@ -151,7 +151,7 @@ internal sealed class UserWatch : IAsyncDisposable
     /// <summary>Stores the users of the flags if the user default was never set, or if it needs no password although the flags ask for one.</summary>
     /// <remarks>The cluster may have keys: a service often runs before its flags are written.</remarks>
     /// <returns>False: they are still missing.</returns>
-    private async Task<bool> TryStoreAsync(Proposer proposer, int level)
+    private async Task<bool> TryStoreAsync(Proposer proposer)
     {
         // An entry that is not applied yet may set the user default. The transaction then has no effect.
         var revision = RevisionOfDefault();
@@ -160,10 +160,8 @@ internal sealed class UserWatch : IAsyncDisposable
             return true;
         }
 
-        // The transaction would store the other users, and the refused one would never follow.
-        var isTooNew = _first.Rights.Any(rights => rights.Level > Math.Max(level, ClusterLevel.Minimum));
-        var problem = isTooNew ? RuleProblem.Level : RuleProblem.TooLong;
-        if (!isTooNew && _first.CommandsFor(_users, addsUsers: revision == 0 || !_hadNotes) is { } commands)
+        var problem = RuleProblem.TooLong;
+        if (_first.CommandsFor(_users, addsUsers: revision == 0 || !_hadNotes) is { } commands)
         {
             var reply = await OwnReply.ToAsync(proposer, Transaction(commands, revision), isLong: true);
             if (OwnTransaction.FailureIn(reply) is not { } failure)

@@ -1,8 +1,5 @@
-using System.Globalization;
 using System.Text;
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table.Shards;
-using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 
@@ -57,13 +54,9 @@ internal static class FrontErrors
     public static string PartlyDone(ReadOnlySpan<byte> error) =>
         $"UNKNOWN the write was split over shards, and only some parts may have taken effect: {Encoding.UTF8.GetString(error[1..^2])}";
 
-    /// <summary>The whole form counts, because a shard of release 1.5.0 does not mark the errors of scripts.</summary>
-    public static bool IsMoved(ReadOnlySpan<byte> reply) =>
-        reply.StartsWith("-MOVED "u8) && ReplyReader.TextOf(reply).Split(' ') is [_, var digits, var address] && address.Contains(':', StringComparison.Ordinal)
-        && int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var slot) && slot < ClusterSlots.CountWithAnchor;
+    public static bool IsMoved(ReadOnlySpan<byte> reply) => reply.StartsWith("-MOVED "u8);
 
-    /// <inheritdoc cref="IsMoved"/>
-    public static bool IsNoScript(ReadOnlySpan<byte> reply) => reply is [(byte)'-', .. var text, _, _] && text.SequenceEqual(ScriptCommands.NoScript);
+    public static bool IsNoScript(ReadOnlySpan<byte> reply) => reply.StartsWith("-NOSCRIPT "u8);
 
     /// <summary>The shard has not run the command, and the front should send it again.</summary>
     public static bool IsRefusal(ReadOnlySpan<byte> reply) => IsMoved(reply) || reply.StartsWith(ShardCheck.AnchoredError) || reply.StartsWith(RunOrder.Again);

@@ -104,7 +104,6 @@ internal sealed class Fronts : IFronts, IDisposable
         })
         {
             SilentBeatsMax = _silentBeatsMax,
-            TakeCallerLevel = level => called.CallerLevel = level,
             Report = () => called.TryRenew() ? new LinkPosition(called.Id, Services.Store.AppliedIndex) : null,
         };
         _accepted[link] = true;

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
@@ -46,8 +45,6 @@ internal static class LostWrites
 
         var outcomes = await services.SlowCommandPool.RunAsync(
             SlowQueue.Other, () => origins.Kept!.Find(link, (uint)NumberIn(cx.Args[2]), (long)NumberIn(cx.Args[3]), NumberIn(cx.Args[4])), cx.Gone);
-        var front = ((ClientState)cx.Connection).Info;
-        var replies = outcomes.Replies.ToDictionary(static write => write.Key, write => ScriptErrorMark.Renew(write.Value, front));
-        OutcomesReply.Write(cx.Reply, outcomes with { Replies = replies });
+        OutcomesReply.Write(cx.Reply, outcomes);
     }
 }

@@ -66,7 +66,7 @@ internal sealed class ShardCalls(Fronts fronts)
         {
             var reply = shard.IsFailed ? null : await ExchangeAsync(shard.Id, command, Limits.ShardReportPatience, isProbe: false);
             var words = reply is [(byte)'*', ..] ? ChannelWords.StringsIn(reply) : null;
-            return new ShardReport(fronts.Routes.NameOf(shard.Id), shard.Members.Length, words, IsOlder: reply.AsSpan().StartsWith("-ERR unknown command"u8));
+            return new ShardReport(fronts.Routes.NameOf(shard.Id), shard.Members.Length, words);
         }));
     }
 }

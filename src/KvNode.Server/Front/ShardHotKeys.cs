@@ -25,7 +25,7 @@ internal static class ShardHotKeys
         var reply = await fronts.Calls.AskAsync(shard, ChannelWords.Encode(ChannelWords.HotKeys, HotKeyMessages.Encode(request)), fronts.Patience + Limits.HotKeyMemberPatience);
         await SocketLoop.LeaveAsync();
         return reply is null
-            ? (null, "does not answer, or runs an earlier release")
+            ? (null, "does not answer")
             : (HotKeyMessages.ReadReport(new ReplyReader(reply).ReadText().ToArray(), out _), "");
     }
 }

@@ -7,8 +7,7 @@ using static KvNode.Server.Front.ChannelWords;
 
 namespace KvNode.Server.Front;
 
-/// <summary>Both sides of FRONT.PAUSE, by which CLIENT PAUSE and CLIENT UNPAUSE at a balancer port reach the other shards. The client's own command
-/// would not do, because a shard of an earlier release would answer OK for one member.</summary>
+/// <summary>Both sides of FRONT.PAUSE, by which CLIENT PAUSE and CLIENT UNPAUSE at a balancer port reach the other shards.</summary>
 /// <remarks>ON THE WIRE. The reply is a string that names the members which have not confirmed, and is empty if all have.</remarks>
 internal static class ShardPauses
 {
@@ -18,7 +17,7 @@ internal static class ShardPauses
         ulong[] shards = fronts.Routes.IsSharded ? [.. fronts.Routes.Others.Select(static shard => shard.Id)] : [];
         var replies = await fronts.Calls.AskEachAsync(shards, Encode(PauseWrites, Of((ulong)(milliseconds ?? 0))), fronts.Patience + (2 * Limits.PausePatienceMin));
         var problems = shards.Zip(
-            replies, (shard, reply) => reply is null ? $"shard {fronts.Routes.NameOf(shard)} does not answer, or runs an earlier release" : ReplyReader.TextOf(reply));
+            replies, (shard, reply) => reply is null ? $"shard {fronts.Routes.NameOf(shard)} does not answer" : ReplyReader.TextOf(reply));
         return [.. problems.Where(static problem => problem.Length > 0)];
     }
 

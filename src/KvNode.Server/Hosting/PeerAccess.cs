@@ -4,13 +4,14 @@ using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Configuration;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
 /// <summary>Lets a node in by the password of a user who could add it with <c>RAFT SERVER ADD</c>. The password of an application admits no node.</summary>
 /// <param name="first">They count while the node does not know its cluster's users.</param>
 /// <param name="shards">Null in a program without shards.</param>
-internal sealed class PeerAccess(UserDirectory users, FirstUsers first, IOtherShards? shards) : IPeerAccess
+internal sealed class PeerAccess(UserDirectory users, FirstUsers first, IOtherShards? shards, Store store) : IPeerAccess
 {
     // A proof has room for four, and the flags may have a newer password than a node that was down.
     private const int StoredPasswordsShown = 2;
@@ -24,10 +25,10 @@ internal sealed class PeerAccess(UserDirectory users, FirstUsers first, IOtherSh
     public IEnumerable<byte[]> OwnPasswords =>
         HashesOf(Stored).Take(StoredPasswordsShown).Union(HashesOf(first.Rights), StringComparer.Ordinal).Select(Convert.FromHexString);
 
-    private IEnumerable<UserRights> Stored => users.All.Prepend(users.Default).Select(static user => user.Rights);
+    public IEnumerable<string[]> OtherShards =>
+        shards?.OtherShards(SlotTable.Of(store)).Select(static shard => Array.ConvertAll(shard.Members, static member => member.Address)) ?? [];
 
-    public bool IsOfOtherShard(string address) =>
-        shards?.OtherShards(table: null).Any(shard => Array.Exists(shard.Members, member => member.Address == address)) == true;
+    private IEnumerable<UserRights> Stored => users.All.Prepend(users.Default).Select(static user => user.Rights);
 
     private static IEnumerable<string> HashesOf(IEnumerable<UserRights> all) =>
         all.Where(static rights => rights.IsOn && MayAddNodes(rights)).SelectMany(static rights => rights.Passwords).Distinct(StringComparer.Ordinal);

@@ -322,7 +322,7 @@ internal sealed class FlagTable
             + "With `wait` it waits for `CLUSTER MEET`, as a new node of Redis Cluster does. It implies `--cluster-mode`.",
             ValueParsers.MeetTargets, static (options, value) => options with { Meet = string.Join(',', value) });
         _ = Add<int>("--hold-cluster-level", "N", "0",
-            "Keeps the cluster level from rising above this one, so that you can roll back an upgrade. Release 1.5.0 has level 6, which is the lowest; 0 is no hold.",
+            "Keeps the cluster level from rising above this one, so that you can roll back an upgrade. Release 1.6.0 has level 7, which is the lowest; 0 is no hold.",
             ValueParsers.LevelHold, static (options, value) => options with { LevelHold = value });
         return join;
     }

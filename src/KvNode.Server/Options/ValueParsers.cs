@@ -136,8 +136,9 @@ internal static class ValueParsers
         // A rise of the level cannot be undone, so the node must not ignore this hold.
         return value is 0 or >= ClusterLevel.Minimum
             ? null
-            : $"this release cannot hold a cluster at level {value}, because it serves only from level {ClusterLevel.Minimum} on. Start the release that ran here "
-                + $"before, or give up the way back to it: set the hold to {ClusterLevel.Minimum} or remove it, at every node. See docs/upgrade.md";
+            : $"this release cannot hold a cluster at level {value}, because it needs level {ClusterLevel.Minimum}. Start this node with its earlier binary again, "
+                + "and stop no other node before that. Then remove the hold with the previous release, one node at a time, and upgrade when INFO raft shows "
+                + $"raft_cluster_level:{ClusterLevel.Minimum}. Or stop all nodes, and set the hold to {ClusterLevel.Minimum} or remove it. See docs/upgrade.md";
     }
 
     /// <summary>A whole number within bounds, both allowed.</summary>

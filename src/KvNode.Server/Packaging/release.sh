@@ -328,7 +328,7 @@ make_deb() { # version
     unlink_sources "$tree/usr/share/doc/kvnode"
     install -D -m 644 "$packaging/deb/lintian-overrides" "$tree/usr/share/lintian/overrides/kvnode"
     install -d "$tree/DEBIAN"
-    install -m 755 "$packaging"/deb/{postinst,prerm,postrm} "$tree/DEBIAN"
+    install -m 755 "$packaging"/deb/{preinst,postinst,prerm,postrm} "$tree/DEBIAN"
     install -m 644 "$packaging/deb/conffiles" "$tree/DEBIAN"
     write_md5sums "$tree" || return
     sed -e "s/@VERSION@/$1/" -e "s/@ARCHITECTURE@/$architecture/" -e "s/@GLIBC@/$(glibc_needed)/" -e "s/@MAINTAINER@/$maintainer/" \

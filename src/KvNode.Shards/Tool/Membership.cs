@@ -48,7 +48,7 @@ internal sealed class Membership(NodeCalls calls, LayoutReader reader, Retries r
 
     private static string LeaderWithSlots(Layout layout) => layout.Shards.First(static shard => !shard.Slots.IsEmpty).Leader!.Address;
 
-    /// <param name="nodes">It loses those that fail. A member that is down or older must not keep its shard from leaving.</param>
+    /// <param name="nodes">It loses those that fail. A member that is down must not keep its shard from leaving.</param>
     private void TellAndWait(List<string> nodes, string[] command, int seconds, string meanwhile)
     {
         var mustWait = false;

@@ -11,8 +11,8 @@ internal sealed record NodeFlags(string Address, string Archive)
     /// <summary>The node has a <c>--backup-key-file</c>. No reply shows which key that is.</summary>
     public bool HasKey { get; private init; }
 
-    /// <summary>The address of a client that has used a spread key at its data port. Empty: none has. Null: the node does not note that.</summary>
-    public string? DataPortClient { get; private init; }
+    /// <summary>The address of a client that has used a spread key at its data port. Empty: none has.</summary>
+    public string DataPortClient { get; private init; } = "";
 
     /// <inheritdoc cref="NodeCalls.Ask" path="/exception"/>
     public static NodeFlags Read(NodeCalls calls, string address)
@@ -24,7 +24,7 @@ internal sealed record NodeFlags(string Address, string Archive)
             IsClusterMode = info.Field("cluster_enabled") == "1",
             HasMeet = flags.ValueOf("meet") is [_, ..],
             HasKey = flags.ValueOf("backup-key-file") is [_, ..],
-            DataPortClient = info.Field("cluster_data_port_client"),
+            DataPortClient = info.Field("cluster_data_port_client") ?? "",
         };
     }
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text;
 using KvNode.Commands.Table.Shards;
-using KvNode.Protocol.Client;
 using KvNode.Shards.Overview;
 
 namespace KvNode.Shards.Tool;
@@ -44,9 +43,6 @@ internal sealed class ObstacleSurvey(NodeCalls calls, ObstacleName[] accepted)
         return WebUtility.UrlDecodeToBytes(bytes, 0, bytes.Length);
     }
 
-    /// <summary>Release 1.5.0 encodes each byte beyond ASCII as UTF-8 once more. The rule takes both readings, so that it misses no prefix.</summary>
-    private static SpreadRule RuleIn(ServerReply setting) => SpreadRule.Parse($"{Encoding.Latin1.GetString(setting.Text!)} {Encoding.UTF8.GetString(setting.Text!)}")!;
-
     /// <summary>A feed hears only of the keys of its own shard, and only one slot is sure to stay with the stream.</summary>
     private static bool IsSplit(Dictionary<string, string> feed, SpreadRule rule)
     {
@@ -67,7 +63,7 @@ internal sealed class ObstacleSurvey(NodeCalls calls, ObstacleName[] accepted)
             return forecast;
         }
 
-        var rule = RuleIn(setting);
+        var rule = SpreadRule.Parse(Encoding.Latin1.GetString(setting.Text!))!;
         var info = calls.Ask(address, "INFO", "feeds", "keyspace");
         Add(ObstacleName.Feeds, "a feed would miss the changes at other shards, without an error",
             NodeFacts.Rows(info, "feed").Where(feed => IsSplit(feed, rule)).Select(static feed => $"the feed {feed["key"]} watches {feed["prefix"]}*"),
@@ -121,9 +117,8 @@ internal sealed class ObstacleSurvey(NodeCalls calls, ObstacleName[] accepted)
 
     private void FindClients(NodeFlags[] nodes)
     {
-        var examples = nodes.Where(static node => node is { IsClusterMode: true, DataPortClient: not "" }).Select(static node => node.DataPortClient is null
-            ? $"{node.Address} runs release 1.5.0, which cannot tell whether it has such clients"
-            : $"{node.DataPortClient} has used a spread key at {node.Address}");
+        var examples = nodes.Where(static node => node is { IsClusterMode: true, DataPortClient: not "" })
+            .Select(static node => $"{node.DataPortClient} has used a spread key at {node.Address}");
         Add(ObstacleName.Clients, "at a data port, a client that is not made for Redis Cluster would get MOVED, and the keys of only one shard", examples,
             "send such clients to --balancer-addr. CONFIG RESETSTAT makes a member forget them", onlyWarns: true);
     }

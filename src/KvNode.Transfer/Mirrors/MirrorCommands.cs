@@ -146,7 +146,7 @@ internal static class MirrorCommands
         return other switch
         {
             null => $"the other site does not answer. If it has keys with this prefix, {Harm}",
-            { Facts: null } => $"the other site has no leader, or runs release 1.5.0, so it does not tell whether it has keys with this prefix. If it has, {Harm}",
+            { Facts: null } => $"the other site has no leader, so it does not tell whether it has keys with this prefix. If it has, {Harm}",
             { Facts.HasKeys: true } => $"the other site has keys with this prefix, and {Harm}",
             _ => null,
         };

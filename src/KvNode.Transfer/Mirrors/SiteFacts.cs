@@ -6,7 +6,7 @@ namespace KvNode.Transfer.Mirrors;
 
 /// <summary>The facts about a site that decide whether a mirror would destroy data. A one-way mirror deletes all keys that only the other site has,
 /// and each eviction reaches the other site as a deletion.</summary>
-/// <remarks>ON THE WIRE: a word of two digits after the header, in the answer to a message that has only a prefix. Release 1.5.0 sends none.</remarks>
+/// <remarks>ON THE WIRE: a word of two digits after the header, in the answer to a message that has only a prefix.</remarks>
 /// <param name="HasKeys">Under the prefix.</param>
 /// <param name="Evicts">Keys under the prefix have a limit, and a policy other than <c>noeviction</c>.</param>
 internal sealed record SiteFacts(bool HasKeys, bool Evicts)

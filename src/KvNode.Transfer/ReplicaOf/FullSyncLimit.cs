@@ -7,7 +7,7 @@ namespace KvNode.Transfer.ReplicaOf;
 /// <summary>Stops a full sync whose keys exceed <c>maxmemory</c>, before they replace the cluster's own. Each attempt makes the source write all its keys.
 /// So the log remembers the stop, and no leader tries again under the same limit.</summary>
 /// <remarks>PERSISTED: the <see cref="Source"/> stays in <see cref="SourcePhase.Copy"/>, and its id is <c>oversize-BYTES-LIMIT</c>. No link uses the id of
-/// that phase, so release 1.5.0 begins a full sync as after any interrupted one.</remarks>
+/// that phase.</remarks>
 internal static class FullSyncLimit
 {
     private const string Mark = "oversize";

@@ -13,7 +13,7 @@ namespace KvNode.Transfer.ReplicaOf;
 /// <param name="directory">For what does not fit into memory.</param>
 internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped, int level, int valueBytesMax, string directory) : ISourceCopy
 {
-    /// <summary>PERSISTED as the id of a stopped full sync. No link uses the id of <see cref="SourcePhase.Copy"/>, so release 1.5.0 just begins another one.</summary>
+    /// <summary>PERSISTED as the id of a stopped full sync. No link uses the id of <see cref="SourcePhase.Copy"/>.</summary>
     public const string StoppedId = "stopped";
 
     private readonly SourceFile _input = new(connection);

@@ -45,7 +45,7 @@ withBrowser(async (open) => {
   const shareOf = (text) => page.locator('#members .gauge', { hasText: text }).locator('.bar > span').evaluate((part) => Math.round(parseFloat(part.style.width)));
   assert.deepEqual([await shareOf(/uses\s8.0\sMB,\s25.0\sGB\sfree$/), await shareOf(/disk\s95\s%\sfull/)], [0, 95]);
 
-  // Members of an earlier release do not tell of their backups.
+  // Silent members do not tell of their backups.
   await page.locator('#facts', { hasText: /Last backupnot known for/ }).waitFor();
   await page.unrouteAll({ behavior: 'wait' });
 });

@@ -11,7 +11,7 @@ public sealed class ChartTests
     [InlineData("members=0", "members")]
     [InlineData("members=10", "members")]
     [InlineData("replicas=5", "replicas")]
-    [InlineData("holdClusterLevel=5", "holdClusterLevel")]
+    [InlineData("holdClusterLevel=6", "holdClusterLevel")]
     [InlineData("holdClusterLevel=true", "holdClusterLevel")]
     [InlineData("settings.hold-cluster-level=6", "the chart sets this flag")]
     [InlineData("memory=1gb", "memory")]
@@ -41,7 +41,7 @@ public sealed class ChartTests
 
     /// <summary>The values of an older chart lack the key.</summary>
     [Theory]
-    [InlineData("6", 2)]
+    [InlineData("7", 2)]
     [InlineData("0", 0)]
     [InlineData("null", 0)]
     public void TheHoldIsAVariableOfEachShard(string level, int count)

@@ -75,6 +75,30 @@ public sealed partial class KubernetesTests
         Assert.Same(first, release.Pod(0));
     }
 
+    [Fact]
+    public void AClusterThatIsHeldBelowTheMinimumLevelIsRefusedBeforeAPodStops()
+    {
+        using var api = new ControlPlane();
+        const string Sets = $"/apis/apps/v1/namespaces/{Release.Space}/statefulsets";
+        api.Create("/api/v1/namespaces", $"metadata: {{ name: {Release.Space} }}");
+        foreach (var (hold, replicas, isRefused) in ((int, int, bool)[])[(6, 3, true), (6, 0, false), (7, 3, false)])
+        {
+            api.Create(Sets, $$"""
+                metadata: { name: kvnode }
+                spec:
+                  replicas: {{replicas}}
+                  selector: { matchLabels: { app: kvnode } }
+                  template:
+                    metadata: { labels: { app: kvnode } }
+                    spec: { containers: [{ name: kvnode, image: kvnode, env: [{ name: KVNODE_HOLD_CLUSTER_LEVEL, value: "{{hold}}" }] }] }
+                """);
+            var result = Helm.Run(api.KubeConfig, ["template", "kvnode", Helm.Chart, "--namespace", Release.Space, "--dry-run=server", "--take-ownership"]);
+            Assert.True((result.ExitCode != 0) == isRefused, result.Errors);
+            Assert.Equal(isRefused, result.Errors.Contains("held at level 6", StringComparison.Ordinal));
+            api.Delete($"{Sets}/kvnode");
+        }
+    }
+
     [Fact(Explicit = true)]
     public void OneClusterWithAnArchiveBecomesShardsThatAreRestoredAndDrained()
     {

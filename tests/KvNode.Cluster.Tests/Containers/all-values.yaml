@@ -2,7 +2,7 @@
 members: 5
 image: { repository: registry.example/kvnode, tag: "1.2", pullPolicy: Always }
 imagePullSecrets: [{ name: registry }]
-holdClusterLevel: 6
+holdClusterLevel: 7
 volume: { size: 1Ti, storageClass: fast, whenScaled: Delete }
 memory: 4Gi
 resources: { limits: { cpu: 2 } }

@@ -29,13 +29,6 @@ public sealed class ScriptErrorTests
     public void AScriptRunsOnceWhateverItsError(string key, int protocol) => RunEach(_shards.Front(protocol: protocol), key);
 
     [Fact]
-    public void AScriptRunsOnceUnderAHoldToo()
-    {
-        using var held = new ShardSet(2, static _ => ["--hold-cluster-level", "6"]);
-        RunEach(held.Front(0), "a");
-    }
-
-    [Fact]
     public void TheErrorsOfFunctionsAndOfScriptsThatOnlyReadArriveUnchanged()
     {
         var front = _shards.Front();

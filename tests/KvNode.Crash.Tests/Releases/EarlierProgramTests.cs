@@ -44,44 +44,36 @@ public sealed class EarlierProgramTests
         RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
     }
 
-    /// <summary>The two programs do not talk, so only the side with a quorum serves.</summary>
+    /// <summary>The two programs do not talk, so a node that started beside the older ones would serve nobody.</summary>
     [Theory(Explicit = true)]
     [InlineData(Second)]
     [InlineData(Seventh)]
-    public void AnOlderClusterCanGoBackUntilAQuorumIsUpgraded(string version)
+    public void AnOlderClusterIsUpgradedOnlyWhenAllItsNodesAreStopped(string version)
     {
         using var release = new RecordedRelease(version);
         var older = ProgramOf(version);
         using var first = new NodeSlot(release.StartMember(1, older));
         using var second = new NodeSlot(release.StartMember(2, older));
         using var third = new NodeSlot(release.StartMember(3, older));
-        using var load = new NumberedLoad(first, second, third);
+        NodeSlot[] slots = [first, second, third];
+        using var load = new NumberedLoad(slots);
         load.WaitForMore();
 
-        Upgrade(first, 1);
-        _ = first.Current.LogWith($"this release needs level {ClusterLevel.Minimum}. Stop that node");
-        _ = first.Current.LogWith("This node serves no client yet");
-        _ = first.Current.LogWith("or start this node with its earlier binary again");
-        Assert.DoesNotContain("--force-new-cluster", first.Current.ErrorText, StringComparison.Ordinal);
-        load.WaitForMore();
-        Assert.Equal(ExitCodes.Success, first.Current.Terminate());
+        first.Current.Kill9();
+        Assert.Equal(ExitCodes.JoinRefused, Assert.Throws<NodeStartException>(() => release.StartMember(1).Dispose()).ExitCode);
         first.Replace(release.StartMember(1, older));
         Write(first.Current, "back");
 
-        Upgrade(first, 1);
-        Upgrade(second, 2);
-        Write(first.Current, "two");
+        Array.ForEach(slots, static slot => slot.Current.Kill9());
+        foreach (var (index, slot) in slots.Index())
+        {
+            slot.Replace(release.StartMember(index + 1));
+        }
+
         load.WaitForMore();
-        Upgrade(third, 3);
         WaitForTodaysLevel(first.Current, second.Current, third.Current);
         load.AssertAllAt(third.Current);
         RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
-
-        void Upgrade(NodeSlot slot, int number)
-        {
-            slot.Current.Kill9();
-            slot.Replace(release.StartMember(number));
-        }
     }
 
     /// <summary>A move needs a target whose level is at least the source's.</summary>
@@ -96,7 +88,7 @@ public sealed class EarlierProgramTests
         release.AssertShardsHaveAll(source);
     }
 
-    /// <summary>A shard of the last release would count each read of several slots as a client's mistake.</summary>
+    /// <summary>Each shard gets one part of an MGET, and must not count its several slots as a client's mistake.</summary>
     [Fact(Explicit = true)]
     public void FrontsOfBothProgramsReadKeysOfManySlots()
     {

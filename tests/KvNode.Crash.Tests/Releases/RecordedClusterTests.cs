@@ -44,7 +44,7 @@ public sealed class RecordedClusterTests
         release.AssertHasAll(third);
 
         // The absent member keeps the cluster at the minimum, because it may come back with a hold.
-        Assert.Equal(version == Eighth ? ClusterLevel.Seventh : ClusterLevel.Minimum, UpgradeSteps.Info(third, "raft_cluster_level"));
+        Assert.Equal(ClusterLevel.Minimum, UpgradeSteps.Info(third, "raft_cluster_level"));
         using var first = release.StartMember(1);
         release.AssertHasAll(first);
         release.AssertHasAll(second);

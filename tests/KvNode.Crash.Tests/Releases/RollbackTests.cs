@@ -11,7 +11,7 @@ namespace KvNode.Crash.Tests;
 public sealed class RollbackTests : IDisposable
 {
     private const string Version = Last;
-    private const int Level = ClusterLevel.Seventh;
+    private const int Level = ClusterLevel.Minimum;
 
     private static readonly string[] Hold = ["--hold-cluster-level", $"{Level}"];
 
@@ -91,12 +91,12 @@ public sealed class RollbackTests : IDisposable
         var held = options with { Arguments = [.. options.Arguments, .. Hold] };
         var earlier = options with { Program = _earlier };
         Expect(earlier, "ann ben cal", "ann ben cal");
+        Expect(held, "ben cal", "ben cal");
+        Expect(earlier, "cal", "cal");
 
-        // The first start only records the lines.
-        Expect(held, "ben cal", "ann ben cal");
-        Expect(held, "cal", "ann cal");
-        Expect(earlier, "cal", "ann cal");
-        Expect(options, "ben dan", "ann dan");
+        // No line brings back a user that either program has removed.
+        Expect(held, "ben cal dan", "cal dan");
+        Expect(earlier, "ann cal dan", "cal dan");
 
         void Expect(NodeOptions start, string inFile, string inCluster)
         {

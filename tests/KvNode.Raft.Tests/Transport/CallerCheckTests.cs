@@ -86,11 +86,7 @@ public sealed class CallerCheckTests : IDisposable
 
         public Task<bool> IsVouchedForAsync(string address) => Task.FromResult(false);
 
-        public bool IsOfOtherShard(string address) => false;
-
-        public void OnMisnamed(PeerIdentity caller)
-        {
-        }
+        public IEnumerable<string[]> OtherShards => [];
     }
 
     private sealed class Named(PeerChannel inner) : PeerChannel

@@ -112,7 +112,7 @@ public sealed class PeerHandshakeTests
         Assert.Equal((byte)PeerRefusal.Version, answer[10]);
         AssertUntouched(called);
         var notice = Assert.Single(called.Notices, static n => n.Kind == PeerNoticeKind.Refused);
-        Assert.Contains($"node 0000000000000002 has cluster level {level}, and this release needs level 6. Stop that node", notice.Detail, StringComparison.Ordinal);
+        Assert.Contains($"node 0000000000000002 has cluster level {level}, and this release needs level 6: see docs/upgrade.md", notice.Detail, StringComparison.Ordinal);
     }
 
     /// <summary>The called program would accept the caller, because it knows no minimum.</summary>

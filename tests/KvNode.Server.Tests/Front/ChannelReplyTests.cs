@@ -1,4 +1,3 @@
-using KvNode.Commands.Clients;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Replies;
@@ -9,7 +8,7 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-/// <summary>The replies between shards have the bytes that release 1.5.0 writes and reads.</summary>
+/// <summary>The replies between shards have the bytes that the last release writes and reads.</summary>
 public sealed class ChannelReplyTests
 {
     [Fact]
@@ -31,34 +30,18 @@ public sealed class ChannelReplyTests
         Assert.Equal(5UL, MarkReply.Read(Written(":5\r\n", static reply => MarkReply.Write(reply, 5))));
     }
 
-    /// <summary>Release 1.5.0 does not remove the mark, so its front gets it only in place of a repeat.</summary>
     [Theory]
-    [InlineData("-MOVED 1 a:1", true, true)]
-    [InlineData("-AGAIN", true, true)]
-    [InlineData("-TRYAGAIN tomorrow", true, false)]
-    [InlineData("-WRONGTYPE Operation", true, false)]
-    [InlineData("-ERR plain", false, false)]
-    [InlineData("+MOVED 1 a:1", false, false)]
-    public void AnEarlierFrontGetsTheMarkOfAScriptsErrorOnlyIfItWouldRunTheScriptAgain(string line, bool isMarked, bool isMarkedForEarlier)
+    [InlineData("-MOVED 1 a:1", true)]
+    [InlineData("-AGAIN", true)]
+    [InlineData("-WRONGTYPE Operation", true)]
+    [InlineData("-ERR plain", false)]
+    [InlineData("+MOVED 1 a:1", false)]
+    public void AScriptsErrorIsMarkedAndNeverTakenForARefusal(string line, bool isMarked)
     {
-        var earlier = new ClientInfo { Id = 1, RemoteAddress = "", LocalAddress = "", FileDescriptor = -1, ConnectedAtMs = 0, HasEarlierFront = true };
-        var (plain, marked) = ($"{line}\r\n", $"-FROMSCRIPT {line[1..]}\r\n");
-        var kept = ScriptErrorMark.Add(Wire.Bytes(plain), client: null);
-        Assert.Equal(isMarked ? marked : plain, Wire.Text(kept));
-        Assert.Equal(isMarkedForEarlier ? marked : plain, Wire.Text(ScriptErrorMark.Add(Wire.Bytes(plain), earlier)));
-        Assert.Equal(isMarkedForEarlier ? marked : plain, Wire.Text(ScriptErrorMark.Renew(kept, earlier)));
+        var sent = ScriptErrorMark.Add(Wire.Bytes($"{line}\r\n"));
+        Assert.Equal(isMarked ? $"-FROMSCRIPT {line[1..]}\r\n" : $"{line}\r\n", Wire.Text(sent));
+        Assert.False(FrontErrors.IsRefusal(sent));
     }
-
-    /// <summary>A shard of release 1.5.0 marks nothing.</summary>
-    [Theory]
-    [InlineData("MOVED 16383 ::1:4920", true)]
-    [InlineData("MOVED to the archive", false)]
-    [InlineData("MOVED 99999 x:1", false)]
-    [InlineData("MOVED -1 x:1", false)]
-    [InlineData("MOVED 1 x", false)]
-    [InlineData("ANCHORED in port", false)]
-    [InlineData("AGAIN later", false)]
-    public void OnlyTheWholeFormIsARefusal(string error, bool isRefusal) => Assert.Equal(isRefusal, FrontErrors.IsRefusal(Wire.Bytes($"-{error}\r\n")));
 
     private static string Strings(params string[] strings) => Wire.Text(CommandArgs.Encode([.. strings.Select(Wire.Bytes)]));
 

@@ -27,7 +27,7 @@ public sealed class KeySplitTests
     public void SlotsOfOneShardShareThePartOfItsFirstKey()
     {
         int[] shared = [ClusterSlots.Of("a"u8), ClusterSlots.Of("c"u8)];
-        var (_, parts) = Cut("MGET b c d a b c", slot => shared.Contains(slot) ? 7UL : null);
+        var (_, parts) = Cut("MGET b c d a b c", slot => shared.Contains(slot) ? 7UL : (ulong)slot);
         Assert.Equal([Encode("MGET b b"), Encode("MGET c a c"), Encode("MGET d")], parts.Select(static part => part.Raw));
         Assert.Equal(shared[1], parts[1].Slot);
         Assert.Equal([1, 3, 5], parts[1].Keys);
@@ -50,7 +50,7 @@ public sealed class KeySplitTests
 
     private static byte[] Encode(string command) => CommandArgs.Encode([.. command.Split(' ').Select(static word => Encoding.ASCII.GetBytes(word))]);
 
-    private static (CommandSpec Spec, SlotPart[] Parts) Cut(string command, Func<int, ulong?>? shardOf = null)
+    private static (CommandSpec Spec, SlotPart[] Parts) Cut(string command, Func<int, ulong>? shardOf = null)
     {
         var args = CommandReader.Parse(Encode(command));
         Assert.True(CommandTable.Default.TryFindForClients(args, out var spec));

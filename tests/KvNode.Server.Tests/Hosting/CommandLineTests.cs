@@ -215,7 +215,7 @@ public sealed class CommandLineTests
             "--max-clients 7 --timeout 7 --tcp-keepalive 7 --query-buffer 100mb --client-output-buffer 100mb " +
             "--snapshots-keep 7 --memory 7gb --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
             "--announce b:4 --balancer-addr :5 --sentinel-addr :3 --sentinel-advertise a:3 --sentinel-name n --replica-priority 7 --availability-zone z " +
-            "--hold-cluster-level 6 --threads 63 --backup-to there --backup-every 7 --backup-keep-days 0 --backup-key-file f --backup-addressing path " +
+            "--hold-cluster-level 7 --threads 63 --backup-to there --backup-every 7 --backup-keep-days 0 --backup-key-file f --backup-addressing path " +
             "--parse-snapshot - --snapshot-format bitraft --slots 7 --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
             "--log-keep 7mb --cluster-secret 0123456789abcdef --cluster-secret-file f --tls-cert f --tls-key f --tls-ca f " +
             "--tls-auth-clients-user CN --tls-expected-peer-name kv.example " +
@@ -301,7 +301,7 @@ public sealed class CommandLineTests
     [InlineData("--election-timeout 1", "--election-timeout")]
     [InlineData("--log-keep 1mb", "--log-keep")]
     [InlineData("--skip-entry 7", "7")]
-    [InlineData("--hold-cluster-level 5", "cannot hold a cluster at level 5")]
+    [InlineData("--hold-cluster-level 6", "cannot hold a cluster at level 6")]
     [InlineData("--hold-cluster-level 120", "'120' is not a cluster level")]
     [InlineData("--hold-cluster-level 1.2.0", "'1.2.0' is not a cluster level")]
     public void WrongArgumentsAreRefusedAndNamed(string arguments, string named) =>

@@ -106,11 +106,10 @@ public sealed class NamespaceSettingsTests : IDisposable
         Assert.Equal(refused, string.Join(' ', names.Order(StringComparer.Ordinal)));
     }
 
-    [Theory]
-    [InlineData(ClusterLevel.Sixth, 1)]
-    [InlineData(ClusterLevel.Seventh, 3)]
-    public void APolicyWaitsForTheLevelOfTheNamespaceBesideIt(int level, int due) => Assert.Equal(
-        due, NamespaceLines.FindDue([(RowOf("maxmemory-policy"), "allkeys-lru"), (RowOf("namespace-jobs"), "db=1 maxmemory=1mb"), (RowOf("script-steps"), "5000")], level).Count);
+    /// <summary>A single node of an older release takes its lines before its level has risen.</summary>
+    [Fact]
+    public void APolicyNeverComesWithoutTheNamespaceBesideIt() => Assert.Equal(
+        2, NamespaceLines.FindDue([(RowOf("maxmemory-policy"), "allkeys-lru"), (RowOf("namespace-jobs"), "db=1 maxmemory=1mb")], ClusterLevel.Sixth).Count);
 
     private static ClusterSetting RowOf(string name) => ClusterSettings.Find(Wire.Bytes(name))!;
 

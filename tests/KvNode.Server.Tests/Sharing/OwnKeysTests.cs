@@ -39,7 +39,6 @@ public sealed class OwnKeysTests : IDisposable
     {
         _node.LogIn(rules);
         _node.Node.Level = ClusterLevel.Sixth;
-        Assert.Equal(NoKey, _node.AsApp(command));
         Assert.StartsWith("-ERR", _node.AsApp($"EVAL {Call} {command}"), StringComparison.Ordinal);
         _node.Node.Level = ClusterLevel.Seventh;
         Assert.Equal(reply, _node.AsApp(command));

@@ -33,6 +33,9 @@ internal sealed record SeedStatus(ulong Node, string Address, int Level, string 
     /// <summary>Why the node takes no part in a new cluster; empty if it does.</summary>
     public string Objection { get; init; } = "";
 
+    /// <summary>The <see cref="RaftOptions.LevelMin"/> of its program, which tells releases apart whatever their holds. 0: it has not said.</summary>
+    public int LevelMin { get; init; }
+
     /// <summary>The first entry that it has stored, while that is all its log.</summary>
     public FirstEntry? Stored => Cluster != 0 && !HasBegun && Members.Voters.Count > 0 ? new FirstEntry(Cluster, Members) : null;
 
@@ -50,6 +53,7 @@ internal sealed record SeedStatus(ulong Node, string Address, int Level, string 
             Objection = reader.Text(),
             Cluster = reader.Number(),
             Members = Membership.Decode(reader.Block()),
+            LevelMin = reader.IsAtEnd ? 0 : reader.Byte(),
         };
     }
 
@@ -66,6 +70,7 @@ internal sealed record SeedStatus(ulong Node, string Address, int Level, string 
         writer.Text(Objection);
         writer.Number(Cluster);
         writer.Block(Members.Encode());
+        writer.Byte((byte)LevelMin);
         return writer.ToArray();
     }
 }

@@ -62,6 +62,7 @@ internal sealed class Joiner(
             HasBegun = HasBegun,
             HasLeader = driver.View.Leader != 0,
             Objection = _list?.Objection ?? "it is starting",
+            LevelMin = options.LevelMin,
         };
     }
 

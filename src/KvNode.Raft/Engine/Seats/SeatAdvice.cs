@@ -20,8 +20,8 @@ internal static class SeatAdvice
         if (me.TooOldAt is { } old)
         {
             // The older members may still serve, so a new cluster here would be a second one.
-            return $"The member at {old} runs an older release, or holds an older level. Upgrade the other members too, or start this node with its earlier "
-                + "binary again. Run no other command here. See docs/upgrade.md";
+            return $"The member at {old} runs an older release, or holds an older level. Start this node with its earlier binary again, "
+                + "or stop all older members and upgrade them too. Run no other command here. See docs/upgrade.md";
         }
 
         List<SeatReport> ofOwnHistory = [.. witnesses.Where(witness => !me.IsForkOf(witness))];

@@ -44,11 +44,6 @@ internal sealed class CallerCheck(TransportOptions options)
         var hasHost = PeerDialer.TryParse(caller.Address, out var host, out _) && channel.HasHost(host);
         if (!rules.IsInForce || (hasHost && !NeedsPassword(rules, caller.Address)))
         {
-            if (!hasHost)
-            {
-                rules.OnMisnamed(caller);
-            }
-
             _tolerated[channel] = (caller.Address, hasHost);
             return PeerRefusal.None;
         }
@@ -65,7 +60,7 @@ internal sealed class CallerCheck(TransportOptions options)
     /// <summary>The connection has ended.</summary>
     public void Forget(PeerChannel channel) => _ = _tolerated.TryRemove(channel, out _);
 
-    /// <summary>Ends the connections that would now need a proof: the level has risen, or the cluster has got a password. A node calls again, and gives it.</summary>
+    /// <summary>Ends the connections that would now need a proof: the node has joined a cluster, or that has got a password. A node calls again, and gives it.</summary>
     public void Tick()
     {
         if (RulesInUse is not { IsInForce: true } rules)

@@ -100,9 +100,9 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
 
     private PingOffers Offers => options.Compression switch
     {
-        PeerCompression.Never => PingOffers.Resends,
-        PeerCompression.Auto when RoundTrip <= TransportLimits.NearRoundTripMax && !options.IsInOtherZone(Peer.NodeId) => PingOffers.Resends | PingOffers.AllowsCompression,
-        _ => PingOffers.Resends | PingOffers.AllowsCompression | PingOffers.WantsCompression,
+        PeerCompression.Never => PingOffers.None,
+        PeerCompression.Auto when RoundTrip <= TransportLimits.NearRoundTripMax && !options.IsInOtherZone(Peer.NodeId) => PingOffers.AllowsCompression,
+        _ => PingOffers.AllowsCompression | PingOffers.WantsCompression,
     };
 
     public SendResult Send(in Message message)

@@ -442,11 +442,9 @@ internal static class PeerHandshake
             : called;
     }
 
-    /// <summary>An older program and one that holds a lower level look the same, so the text names both remedies.</summary>
     private static PeerRefusedException TooOld(PeerIdentity peer, PeerIdentity self) => new(
         PeerRefusal.Version,
-        $"node {peer.NodeId:x16} has cluster level {peer.Level}, and this release needs level {self.LevelMin}. Stop that node, and start it with this "
-        + $"release and without a hold below {self.LevelMin}. Take a backup first, because an upgraded quorum cannot go back. See docs/upgrade.md")
+        $"node {peer.NodeId:x16} has cluster level {peer.Level}, and this release needs level {self.LevelMin}: see docs/upgrade.md")
     {
         IsTooOld = true,
     };

@@ -66,9 +66,6 @@ internal enum PingOffers : byte
 {
     None = 0,
 
-    /// <summary>The sender knows <see cref="FrameType.Lacks"/>. Each ping has this flag, and only release 1.5.0 reads it.</summary>
-    Resends = 1,
-
     AllowsCompression = 2,
 
     WantsCompression = 4,

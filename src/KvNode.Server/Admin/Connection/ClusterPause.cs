@@ -163,7 +163,7 @@ internal sealed class ClusterPause(IConsensusEngine engine, ClientPause pause, F
 
             if (PauseState.Read(answer) is not { } state)
             {
-                return isPause ? $"member {member.Address} runs an earlier release, or is not ready" : null;
+                return isPause ? $"member {member.Address} is not ready" : null;
             }
 
             if (state.Stamp != stamp || state.IsDrained)
@@ -190,8 +190,7 @@ internal sealed class ClusterPause(IConsensusEngine engine, ClientPause pause, F
             Adopt(other);
         }
 
-        // No pause of the cluster has succeeded if its leader runs a release without one.
-        if (state is { IsKnown: true } || (answer is [] && member == engine.Status.LeaderId))
+        if (state is { IsKnown: true })
         {
             _ = _known.TrySetResult();
         }

@@ -16,7 +16,7 @@ internal readonly record struct PauseState(ulong Stamp, long RestMs, bool IsKnow
 
     public static MemberQuestion Question { get; } = new("client pause", ArgumentShape.Numbers(Numbers), firstRelease: "1.6.0");
 
-    /// <returns>Null: the member does not know the question.</returns>
+    /// <returns>Null: the member does not answer, or is not ready.</returns>
     public static PauseState? Read(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < Numbers * sizeof(ulong))

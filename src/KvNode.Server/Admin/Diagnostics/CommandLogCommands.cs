@@ -124,7 +124,7 @@ internal static class CommandLogCommands
 
     /// <summary>An error would hide the other shards' entries just when the operator needs them. So the newest entry says what is missing.</summary>
     private static CommandLog.Entry EntryForLack(ShardReport shard) => new(
-        Id: 0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), Amount: 0, [Encoding.ASCII.GetBytes($"({ShardReports.Lack(shard)}, so its slow commands are missing)")],
+        Id: 0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), Amount: 0, [Encoding.ASCII.GetBytes($"(shard {shard.Name} does not answer, so its slow commands are missing)")],
         new CommandSource(CommandSource.NoAddress, Name: "", User: "", CommandSource.NoAddress));
 
     private static async ValueTask CountSlowOfAllShardsAsync(AsyncContext cx)

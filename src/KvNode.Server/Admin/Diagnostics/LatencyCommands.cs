@@ -163,7 +163,7 @@ internal static class LatencyCommands
 
         foreach (var shard in shards.Where(static shard => shard.Words is null))
         {
-            _ = text.Append(CultureInfo.InvariantCulture, $"Some slow writes may be missing, because {ShardReports.Lack(shard)}.\n");
+            _ = text.Append(CultureInfo.InvariantCulture, $"Some slow writes may be missing, because shard {shard.Name} does not answer.\n");
         }
 
         return text.ToString();

@@ -71,7 +71,7 @@ internal sealed class HotKeysFeature : IFeature
             var answer = await node.AskMemberAsync(member, HotKeyMessages.Question.Encode(HotKeyMessages.Encode(request)));
             if (answer is not { Length: > 0 })
             {
-                return (null, answer is null ? "does not answer" : "runs an earlier release, or repairs its store");
+                return (null, answer is null ? "does not answer" : "repairs its store");
             }
 
             var page = HotKeyMessages.ReadReport(answer, out var nextHash);

@@ -22,7 +22,7 @@ internal sealed class MemberLoads
 
     public static MemberQuestion Question { get; } = new("load by user", ArgumentShape.Numbers(1), firstRelease: "1.6.0");
 
-    /// <summary>Nodes that have not answered, or whose release does not count.</summary>
+    /// <summary>Nodes that have not answered.</summary>
     public int UncountedNodes { get; private set; }
 
     public LoadFigures Of(string user) => _byUser.GetValueOrDefault(HashOf(user));

@@ -83,7 +83,7 @@ internal sealed class ReplicationWatch(IConsensusEngine engine, ClusterState sta
         var question = Question.EncodeNumbers((ulong)guards.LagSecondsMax);
         var answers = await Task.WhenAll(asked.Select(async id => (Id: id, Bytes: await engine.AskHostAsync(id, question))));
 
-        // Release 1.5.0 gives the empty answer. Such a member counts as sound, because a rolling upgrade must not stop the service.
+        // A member that repairs its store gives the empty answer. It counts, because it still stores each entry.
         foreach (var (id, bytes) in answers.Where(static answer => answer.Bytes is [] or [1, ..]))
         {
             _heard[id] = (Environment.TickCount64, bytes is { Length: >= AnswerBytes } ? BinaryPrimitives.ReadInt32LittleEndian(bytes.AsSpan(2)) : 0);
@@ -96,7 +96,7 @@ internal sealed class ReplicationWatch(IConsensusEngine engine, ClusterState sta
                 + "Add a voter or a Redis replica, or run CONFIG SET min-replicas-to-write 0");
         }
 
-        var isLeaderLinked = Array.Exists(answers, answer => answer.Id == status.LeaderId && answer.Bytes is [] or [_, 1, ..]);
+        var isLeaderLinked = Array.Exists(answers, answer => answer.Id == status.LeaderId && answer.Bytes is [_, 1, ..]);
         _findings = new Findings(guards, good < guards.NeededReplicas, isLeaderLinked);
     }
 

@@ -10,9 +10,6 @@ internal sealed class CalledLink(EntryOrigins origins)
     /// <summary>Never 0.</summary>
     public ulong Id { get; } = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
 
-    /// <summary>The cluster level of the front's program, whatever its hold. 0: it has not said, as release 1.5.0.</summary>
-    public int CallerLevel { get; set; }
-
     public WriteOrigin OriginOf(uint channel, long offset, OriginKind kind, int protocol) => new(Id, offset, channel, _seenFences, kind, (byte)protocol);
 
     /// <summary>Looks at the fences since the last call.</summary>

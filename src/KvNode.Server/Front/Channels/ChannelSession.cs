@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
@@ -45,7 +44,6 @@ internal sealed class ChannelSession : IChannelUser
             ConnectedAtMs = now,
             IsAtBalancerPort = true,
             HasFarFront = link is not null,
-            HasEarlierFront = link is { CallerLevel: < ClusterLevel.Seventh },
             HasFront = true,
             LastActiveMs = now,
             Stats = services.Stats,

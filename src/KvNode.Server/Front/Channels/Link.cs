@@ -19,7 +19,7 @@ namespace KvNode.Server.Front;
 ///   3 Credit   u64: the receiver may send so many more
 ///   4 Signal   u64: a ChannelSignal
 ///   5 Close    u64: the bytes that the closing end has seen
-///   6 Beat     nothing. Each end's first one has u8: the cluster level of its program. It precedes the first Open. Release 1.5.0 neither sends nor reads the level
+///   6 Beat     nothing. Each end's first one has u8: the cluster level of its program. It precedes the first Open. Only release 1.6.0 reads the level, and needs it
 ///   7 Retire   nothing: the called node stops soon. The caller answers with the same frame
 ///   8 Position u64 u64: a LinkPosition. The called node sends it first, and in the place of each beat
 /// </code>
@@ -76,12 +76,6 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
 
     /// <summary>At the called end. If it returns null, the link closes.</summary>
     public Func<LinkPosition?>? Report { get; init; }
-
-    /// <summary>At the called end, before the first channel.</summary>
-    public Action<int>? TakeCallerLevel { get; init; }
-
-    /// <summary>The cluster level of the other node's program; 0: it has named none so far.</summary>
-    public int OtherLevel { get; private set; }
 
     public bool HasGoneSilent { get; private set; }
 
@@ -229,10 +223,6 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
                 break;
             case Kind.Position when accept is null && payload.Length == 2 * sizeof(ulong):
                 TakePosition(new LinkPosition((ulong)NumberIn(payload[..sizeof(ulong)]), (ulong)NumberIn(payload[sizeof(ulong)..])));
-                break;
-            case Kind.Beat when payload is [var level, ..]:
-                OtherLevel = level;
-                TakeCallerLevel?.Invoke(level);
                 break;
             case Kind.Beat:
                 break;

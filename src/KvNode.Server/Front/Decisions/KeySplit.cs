@@ -19,8 +19,8 @@ internal sealed record SlotPart(int Slot, byte[] Raw, List<int> Keys)
 internal static class KeySplit
 {
     /// <param name="args">Its keys have one slot, or its row <see cref="Crossings.extension(Crossing).MaySplit"/>.</param>
-    /// <param name="shardOf">Slots for which it names the same shard share a part. Null, or a result of null: a slot has a part of its own.</param>
-    public static SlotPart[] Cut(CommandSpec spec, CommandArgs args, in KeyScope scope, Func<int, ulong?>? shardOf = null)
+    /// <param name="shardOf">Slots for which it names the same shard share a part. Null: each slot has a part of its own.</param>
+    public static SlotPart[] Cut(CommandSpec spec, CommandArgs args, in KeyScope scope, Func<int, ulong>? shardOf = null)
     {
         if (!spec.Crossing.MaySplit)
         {
@@ -83,18 +83,15 @@ internal static class KeySplit
     }
 
     /// <returns>For each part the slot of its first key, and the numbers of its keys.</returns>
-    private static List<(int Slot, List<int> Keys)> Group(CommandSpec spec, CommandArgs args, in KeyScope scope, Func<int, ulong?>? shardOf, out int count)
+    private static List<(int Slot, List<int> Keys)> Group(CommandSpec spec, CommandArgs args, in KeyScope scope, Func<int, ulong>? shardOf, out int count)
     {
         var groups = new List<(int, List<int>)>();
-        var byShard = new Dictionary<ulong, List<int>>();
-        var bySlot = new Dictionary<int, List<int>>();
+        var byShardOrSlot = new Dictionary<ulong, List<int>>();
         count = 0;
         foreach (var at in new KeyPositions(spec, args))
         {
             var slot = scope.SlotOf(args[at]);
-            ref var keys = ref shardOf?.Invoke(slot) is { } shard
-                ? ref CollectionsMarshal.GetValueRefOrAddDefault(byShard, shard, out _)
-                : ref CollectionsMarshal.GetValueRefOrAddDefault(bySlot, slot, out _);
+            ref var keys = ref CollectionsMarshal.GetValueRefOrAddDefault(byShardOrSlot, shardOf?.Invoke(slot) ?? (ulong)slot, out _);
             if (keys is null)
             {
                 keys = [];

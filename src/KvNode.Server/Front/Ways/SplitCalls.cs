@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Server.Sessions;
 
@@ -9,9 +8,6 @@ namespace KvNode.Server.Front;
 internal sealed class SplitCalls(FrontParts front)
 {
     private static readonly byte[] Exec = ChannelWords.Encode("EXEC");
-
-    // The shards that are known to take a read of several slots. To find a link for each key would cost more than to read the key.
-    private readonly List<ulong> _joiningShards = [ShardRoutes.Own];
 
     /// <summary>Its row <see cref="Crossings.extension(Crossing).MaySplit"/>, and it reads or has only loose keys.</summary>
     public async ValueTask RunAsync(PendingCommand command, bool isLoose)
@@ -33,7 +29,7 @@ internal sealed class SplitCalls(FrontParts front)
     /// <summary>Runs plain reads. Each shard gets one part of a command, unless one of its slots has just left.</summary>
     public async ValueTask ReadAsync(IReadOnlyList<PendingCommand> commands, bool isLoose, bool isTransaction)
     {
-        if (!await TryAnswerReadsAsync(commands, isLoose, isTransaction, ShardOfSeveralSlots))
+        if (!await TryAnswerReadsAsync(commands, isLoose, isTransaction, front.Routes.OwnerOf))
         {
             _ = await TryAnswerReadsAsync(commands, isLoose, isTransaction, shardOf: null);
         }
@@ -63,26 +59,8 @@ internal sealed class SplitCalls(FrontParts front)
 
     private static ReadOnlyMemory<byte>[] RepliesOf(Pipeline pipeline) => [.. Enumerable.Range(0, pipeline.Count).Select(pipeline.ReplyOf)];
 
-    /// <returns>Null: the slot's shard may run release 1.5.0, which refuses a read of several slots.</returns>
-    private ulong? ShardOfSeveralSlots(int slot)
-    {
-        var shard = front.Routes.OwnerOf(slot);
-        if (_joiningShards.Contains(shard))
-        {
-            return shard;
-        }
-
-        if (front.Fronts.Links.Find(shard, front.Channels.Loop) is not { OtherLevel: >= ClusterLevel.Seventh })
-        {
-            return null;
-        }
-
-        _joiningShards.Add(shard);
-        return shard;
-    }
-
     /// <returns>False: a shard has refused a part of several slots, and the client has no reply yet.</returns>
-    private async ValueTask<bool> TryAnswerReadsAsync(IReadOnlyList<PendingCommand> commands, bool isLoose, bool isTransaction, Func<int, ulong?>? shardOf)
+    private async ValueTask<bool> TryAnswerReadsAsync(IReadOnlyList<PendingCommand> commands, bool isLoose, bool isTransaction, Func<int, ulong>? shardOf)
     {
         var parts = commands.Select(command => KeySplit.Cut(command.Spec, command.Args, front.Scope, shardOf)).ToArray();
         using var pipeline = PipelineOf(parts.SelectMany(static ofCommand => ofCommand), isWrite: false, isLoose);
