@@ -100,6 +100,23 @@ internal sealed record Namespace(string Name)
             : (parsed, problem);
     }
 
+    /// <summary>A definition without prefixes and without <c>db=</c> means all of database 0. Its author has more likely meant to change only the limit, and
+    /// the namespace would then evict the keys of all applications. So only a definition that is stored already may be given in that form.</summary>
+    /// <param name="present">The stored namespace of this name, if there is one.</param>
+    /// <returns>The definition that its author has likely meant; null: the text needs no more words, or is wrong in another way.</returns>
+    public static string? FindWholeDefinition(Namespace? present, string text)
+    {
+        var words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        var namesKeys = Array.Exists(words, static word => IsPrefix(word) || word.StartsWith("db=", StringComparison.OrdinalIgnoreCase));
+        if (namesKeys || Parse(name: "", text).Parsed is not { } parsed || parsed.Text == present?.Text)
+        {
+            return null;
+        }
+
+        var namesPolicy = Array.Exists(words, static word => word.StartsWith("policy=", StringComparison.OrdinalIgnoreCase));
+        return present is null ? parsed.Text : (present with { MaxMemoryBytes = parsed.MaxMemoryBytes, Policy = namesPolicy ? parsed.Policy : present.Policy }).Text;
+    }
+
     public bool Overlaps(Namespace other) => Database == other.Database && other.Prefixes.Prefixes.Any(prefix => Prefixes.Overlap(prefix));
 
     private static bool IsPrefix(string word) => word[^1] == '*' || !word.Contains('=', StringComparison.Ordinal);

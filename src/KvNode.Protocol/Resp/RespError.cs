@@ -237,8 +237,9 @@ internal static class RespError
         Naming(reply, "ERR "u8, option, " cannot contain spaces, newlines or special characters."u8, default, default);
 
     /// <param name="reason">In Redis's words.</param>
-    public static void SettingRefused(RespWriter reply, string name, string reason) =>
-        Say(reply, $"ERR CONFIG SET failed (possibly related to argument '{name}') - {reason}");
+    public static void SettingRefused(RespWriter reply, string name, string reason) => Say(reply, SettingRefusal(name, reason));
+
+    public static string SettingRefusal(string name, string reason) => $"ERR CONFIG SET failed (possibly related to argument '{name}') - {reason}";
 
     /// <summary><c>ERR reason</c>, for reasons that other rooms give in words; line breaks become blanks.</summary>
     public static void Because(RespWriter reply, string reason) => Say(reply, $"ERR {reason}");

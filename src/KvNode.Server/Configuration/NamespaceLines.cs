@@ -17,8 +17,9 @@ internal sealed class NamespaceLines(Store store, ILogger log)
         changes.FindAll(change => change.Row.Level <= Math.Max(level, ClusterLevel.Minimum));
 
     /// <param name="settings">The cluster's present ones.</param>
+    /// <param name="typed">See <see cref="Options.WantedSettings.Typed"/>.</param>
     /// <returns>The names of the settings that stay as they are.</returns>
-    public HashSet<string> FindRefused(ClusterSettings settings, List<(ClusterSetting Row, string Text)> changes)
+    public HashSet<string> FindRefused(ClusterSettings settings, List<(ClusterSetting Row, string Text)> changes, IReadOnlyDictionary<string, string> typed)
     {
         var refused = new HashSet<string>(StringComparer.Ordinal);
         if (Apply(settings, changes).OtherEvicts)
@@ -32,7 +33,9 @@ internal sealed class NamespaceLines(Store store, ILogger log)
         }
 
         var after = Apply(settings, changes.Where(change => !refused.Contains(change.Row.Name)));
-        if ((NamespaceSet.FindProblem(settings, after) ?? NamespaceChange.FindEviction(store, settings, after)) is var (name, reason))
+        var unnamed = changes.Select(change => NamespaceChange.FindUnnamedKeys(settings, change.Row.Name, typed.GetValueOrDefault(change.Row.Name, "")))
+            .FirstOrDefault(static refusal => refusal is not null);
+        if ((unnamed ?? NamespaceSet.FindProblem(settings, after) ?? NamespaceChange.FindEviction(store, settings, after)) is var (name, reason))
         {
             // These settings depend on each other: a policy without its namespace would evict the keys that the namespace was to protect.
             refused.UnionWith(changes.Select(static change => change.Row.Name).Where(IsOfLimits));

@@ -227,7 +227,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
         var changes = ClusterSettings.RowsWith(_wanted.Values.Keys.Concat(_notes.Names)).Select(row => (Row: row, Text: NextOf(row, row.TextOf(settings))))
             .Where(change => change.Text != change.Row.TextOf(settings))
             .Where(change => change.Row.Name == ClusterSettings.DatabasesName || change.Row.TextOf(settings) == change.Row.TextOf(first)).ToList();
-        var refused = _namespaces.FindRefused(settings, NamespaceLines.FindDue(changes, level));
+        var refused = _namespaces.FindRefused(settings, NamespaceLines.FindDue(changes, level), _wanted.Typed);
         _ = changes.RemoveAll(change => refused.Contains(change.Row.Name));
         var due = NamespaceLines.FindDue(changes, level);
         var failure = due.Count == 0 ? null

@@ -7,6 +7,9 @@ internal sealed record WantedSettings(IReadOnlyDictionary<string, string> Values
 {
     public static WantedSettings None { get; } = new(new Dictionary<string, string>(StringComparer.Ordinal), Source: null);
 
+    /// <summary>The values as they were typed, with one character for each byte. Only they show whether a namespace's line names its keys.</summary>
+    public IReadOnlyDictionary<string, string> Typed { get; init; } = new Dictionary<string, string>(StringComparer.Ordinal);
+
     /// <summary>The names whose values come from a file; null without a file.</summary>
     public IReadOnlySet<string>? OfFiles { get; init; }
 

@@ -100,6 +100,13 @@ public sealed class FrontScriptTests
         front.ExpectMatch("CONFIG SET slowlog-max-len 5 maxclients 500; CONFIG GET slowlog-max-len", "^-ERR .*separate commands .*'77'");
     }
 
+    [Fact]
+    public void NoShardTakesANamespaceThatNamesNoKeys()
+    {
+        _shards.Front().ExpectMatch("CONFIG SET namespace-cache maxmemory=1mb", "^-ERR .*names neither prefixes nor a database");
+        Assert.All([0, 1, 2], shard => _shards.Data(shard).Expect("CONFIG GET namespace-*", "[]"));
+    }
+
     [Theory]
     [InlineData("a", 2)]
     [InlineData("c", 1)]

@@ -102,7 +102,7 @@ public sealed class NamespaceSettingsTests : IDisposable
         var settings = RowOf("maxmemory").Change(ClusterSettings.Default, "1gb").Changed!;
         settings = RowOf("namespace-jobs").Change(settings, "jobs:* maxmemory=1mb").Changed!;
         var names = new NamespaceLines(_runner.Store.Store, NullLogger.Instance)
-            .FindRefused(settings, [(RowOf("maxmemory-policy"), policy), (RowOf(name), text), (RowOf("script-steps"), "5000")]);
+            .FindRefused(settings, [(RowOf("maxmemory-policy"), policy), (RowOf(name), text), (RowOf("script-steps"), "5000")], WantedSettings.None.Typed);
         Assert.Equal(refused, string.Join(' ', names.Order(StringComparer.Ordinal)));
     }
 

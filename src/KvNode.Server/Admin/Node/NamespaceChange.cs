@@ -1,11 +1,12 @@
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>Refuses a change of namespaces after which the keys of <c>other</c> would be evicted at once.</summary>
+/// <summary>Refuses a change of namespaces that does not name their keys, or after which the keys of <c>other</c> would be evicted at once.</summary>
 /// <remarks>A new limit takes its bytes from <c>other</c>, and a removed one gives its keys to it. Whether the rest still fits depends on counts, which no
 /// entry may read. So the node that gets the change decides before the log, as it does for a write.</remarks>
 internal static class NamespaceChange
@@ -26,13 +27,44 @@ internal static class NamespaceChange
         return false;
     }
 
-    /// <summary>The same as the other overload, for the names and values of a CONFIG SET. The entry refuses those that are wrong in other ways.</summary>
-    public static (string Name, string Reason)? FindEviction(Store store, IEnumerable<byte[][]> pairs)
+    /// <summary>Judges the names and values of a CONFIG SET. The entry refuses those that are wrong in other ways.</summary>
+    public static (string Name, string Reason)? FindRefusal(Store store, IEnumerable<byte[][]> pairs)
     {
         var before = ClusterSettings.Of(store);
-        var after = pairs.Aggregate((ClusterSettings?)before, static (settings, pair) =>
-            settings is null ? null : ClusterSettings.Find(pair[0])?.Change(settings, Encoding.Latin1.GetString(pair[1])).Changed);
-        return after is null || NamespaceSet.FindProblem(before, after) is not null ? null : FindEviction(store, before, after);
+        var after = before;
+        foreach (var pair in pairs)
+        {
+            var text = Encoding.Latin1.GetString(pair[1]);
+            if (ClusterSettings.Find(pair[0]) is not { } row || row.Change(after, text).Changed is not { } changed)
+            {
+                return null;
+            }
+
+            if (FindUnnamedKeys(before, row.Name, text) is { } refusal)
+            {
+                return refusal;
+            }
+
+            after = changed;
+        }
+
+        return NamespaceSet.FindProblem(before, after) is null ? FindEviction(store, before, after) : null;
+    }
+
+    /// <param name="text">The value as it was typed. The stored form always names its keys.</param>
+    /// <returns>Null: the setting is no namespace, or <see cref="Namespace.FindWholeDefinition"/> has no objection.</returns>
+    public static (string Name, string Reason)? FindUnnamedKeys(ClusterSettings before, string setting, string text)
+    {
+        var present = before.Namespaces.All.FirstOrDefault(space => space.SettingName == setting);
+        if (NamespaceSet.FindRow(setting) is null || Namespace.FindWholeDefinition(present, text) is not { } whole)
+        {
+            return null;
+        }
+
+        using var quoted = new RespWriter();
+        Monitors.Quote(quoted, Encoding.Latin1.GetBytes(whole), bytesMax: int.MaxValue);
+        var remedy = present is null ? "Add prefixes such as cache:* or a db=. For all keys of database 0" : "To keep the keys that the namespace has now";
+        return (setting, $"the definition names neither prefixes nor a database. {remedy}, use \"{Encoding.ASCII.GetString(quoted.Written)}\"");
     }
 
     /// <summary>It may wait for the disk.</summary>

@@ -45,12 +45,13 @@ internal static class OwnConfigCommands
         }
         catch (SettingRefusedException refused)
         {
-            RespError.SettingRefused(cx.Reply, refused.Name, refused.Message);
+            // The reason may end with a long definition, which must not be cut.
+            cx.Reply.Error(Encoding.UTF8.GetBytes(RespError.SettingRefusal(refused.Name, refused.Message).ReplaceLineEndings(" ")));
         }
 
         async Task<bool> ChangeClusterAsync()
         {
-            if (ofCluster.Length > 0 && await Task.Run(() => NamespaceChange.FindEviction(cx.Node.Store, pairs[false])) is var (name, reason))
+            if (ofCluster.Length > 0 && await Task.Run(() => NamespaceChange.FindRefusal(cx.Node.Store, pairs[false])) is var (name, reason))
             {
                 throw new SettingRefusedException(name, reason);
             }

@@ -3,6 +3,7 @@ using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
+using KvNode.Server.Admin;
 using KvNode.Storage;
 
 namespace KvNode.Server.Options;
@@ -12,6 +13,7 @@ namespace KvNode.Server.Options;
 internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
 {
     private readonly Dictionary<string, string> _values = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, string> _typed = new(StringComparer.Ordinal);
     private readonly HashSet<string> _ofFiles = new(StringComparer.Ordinal);
 
     // The settings of modules that a line of their own has set. As in Redis, that line wins over a word after loadmodule, wherever it stands.
@@ -69,7 +71,8 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
         };
 
         // The cluster keeps the bytes of a setting as Latin-1 characters.
-        var (changed, problem) = row.Change(Settings, ByteText.Encode(value));
+        _typed[name] = ByteText.Encode(value);
+        var (changed, problem) = row.Change(Settings, _typed[name]);
         Settings = changed ?? throw line.Error($"{line.Name}: {ByteText.Decode(problem)}{Typos.Hint(value, row.Words)}");
         var text = row.TextOf(changed);
         _values[name] = text.Contains('\n') ? throw line.Error($"{line.Name}: argument must be one line") : text;
@@ -116,12 +119,20 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
             throw lines.Last(name)!.Error($"{name}: {reason}");
         }
 
+        foreach (var space in Settings.Namespaces.All)
+        {
+            if (NamespaceChange.FindUnnamedKeys(ClusterSettings.Default, space.SettingName, _typed[space.SettingName]) is var (setting, problem))
+            {
+                Objections.AddWithoutWarning(lines.Last(setting)!, setting, problem);
+            }
+        }
+
         if (Settings.OutputLimits.Replica != ClassLimits.Default.Replica)
         {
             warnings.Add($"The class replica of {ClassLimits.Name} has no effect: repl-backlog-size limits how far a replica may be behind");
         }
 
-        return new WantedSettings(_values, SourceOf(lines.Last("replicaof", "slaveof"))) { OfFiles = lines.HasFile ? _ofFiles : null };
+        return new WantedSettings(_values, SourceOf(lines.Last("replicaof", "slaveof"))) { Typed = _typed, OfFiles = lines.HasFile ? _ofFiles : null };
     }
 
     /// <returns>Null: no setting of the cluster has this name, or this alias.</returns>

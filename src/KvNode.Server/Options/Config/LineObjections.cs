@@ -17,9 +17,12 @@ internal sealed class LineObjections(List<string> warnings)
     /// <param name="name">Of the setting, as the line spells it.</param>
     public void Add(ConfigLine line, string name, string problem)
     {
-        _found.Add($"{line.Source}: {name}: {problem}");
+        AddWithoutWarning(line, name, problem);
         warnings.Add($"{line.Source}: {name} has no effect: {problem}");
     }
+
+    /// <summary>For a line that keeps its effect in an existing cluster.</summary>
+    public void AddWithoutWarning(ConfigLine line, string name, string problem) => _found.Add($"{line.Source}: {name}: {problem}");
 
     /// <summary>Looks at a line that the node does not use.</summary>
     /// <param name="isLast">No later line has the same name.</param>
