@@ -110,7 +110,7 @@ internal static class KeyCommands
 
     private static bool NeedleFits(CommandArgs args, RespWriter reply) =>
         args[1].Length <= CommandLimits.NeedleBytesMax
-            || reply.Refuse(RespError.Compose("ERR needle is longer than "u8, CommandLimits.NeedleBytesMax, " bytes"u8));
+            || reply.RefuseOverLimit(RespError.Compose("ERR needle is longer than "u8, CommandLimits.NeedleBytesMax, " bytes"u8));
 
     private static void DeleteIf(ref WriteContext cx)
     {

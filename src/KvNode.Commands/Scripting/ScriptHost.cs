@@ -45,7 +45,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     private ScanCursors? _loggedCursors;
     private SeededRandom _random;
 
-    /// <inheritdoc cref="WriteContext.HasNoSpace"/>
+    /// <summary>The data is beyond <c>maxmemory</c>, so the script's commands that need space are refused.</summary>
     public bool HasNoSpace { get; set; }
 
     /// <summary>The setting in the script's view.</summary>
@@ -76,6 +76,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     /// <summary>The script has run a command that writes or publishes.</summary>
     public bool HasWritten { get; private set; }
 
+    /// <summary>The reply to the first command that a limit of size has refused, as <see cref="RespWriter.RefuseOverLimit"/> describes; null: there is none.</summary>
+    public byte[]? LimitError { get; private set; }
+
     /// <param name="writes">The same view, if the script may write.</param>
     /// <param name="level">See <see cref="WriteContext.Level"/>.</param>
     /// <param name="channels">See <see cref="WriteContext.Channels"/>.</param>
@@ -97,6 +100,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         _level = level;
         _walked = walked;
         OverBudget = null;
+        LimitError = null;
         _cursors = cursors;
     }
 
@@ -131,6 +135,14 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return _reply.Written;
         }
 
+        if (HasNoSpace && _level >= Since.WholeScripts && spec!.ShownFlags.HasFlag(CommandFlags.Write))
+        {
+            // As in Redis, maxmemory refuses only a script's first write, even if that one finds nothing or fails. Otherwise a script
+            // that pops a job could not store it again.
+            HasNoSpace = false;
+        }
+
+        var limitErrors = _reply.LimitErrors;
         var began = Watch.BeginCall(spec!);
         if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default, _level))
         {
@@ -147,6 +159,11 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         if (_restricted is not null && _reply.Written.StartsWith("-NOPERM "u8))
         {
             Watch.DenyByHandler(spec!, args);
+        }
+
+        if (_reply.LimitErrors != limitErrors)
+        {
+            LimitError ??= _reply.Written.ToArray();
         }
 
         Watch.EndCall(spec!, args, began, _view.Database, _reply.Written);
@@ -247,7 +264,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return RespError.ReadOnlyReplica;
         }
 
-        if (HasNoSpace && spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace))
+        if (HasNoSpace && spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace) && (_writes is not null || _level < Since.WholeScripts))
         {
             return RespError.OutOfMemory;
         }

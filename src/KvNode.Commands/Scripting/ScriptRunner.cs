@@ -164,7 +164,7 @@ internal sealed class ScriptRunner : IFeature
         var flags = script.Flags;
         if (hasNoSpace && script is not Script { HasHeader: false } && (flags & (ScriptFlags.NoWrites | ScriptFlags.AllowOutOfMemory)) == ScriptFlags.None)
         {
-            reply.Error("OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"u8);
+            RefuseWithoutSpace(reply, used, level);
             return;
         }
 
@@ -205,7 +205,7 @@ internal sealed class ScriptRunner : IFeature
         used?.Walked = host.Walked;
         NoteSlots(script, args, scope, host.Slots, reply);
         var isVoid = table is not null && IsVoidInShard(host, used, level, isLogged: writes is not null, ref outcome);
-        isVoid = isVoid || (writes is not null && IsOutOfSpace(ref outcome));
+        isVoid = isVoid || (writes is not null && HasMetLimit(host, level, ref outcome));
         if (isVoid || outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect)
         {
             writes?.UndoTo(host.Mark);
@@ -226,17 +226,46 @@ internal sealed class ScriptRunner : IFeature
         End(host, args, outcome, reply, isForFront: isInOneSlot && used is null);
     }
 
-    /// <param name="outcome">Gets the reply for the client.</param>
-    /// <returns>True when the script has stored too much in a full namespace, and the caller must take its writes back.</returns>
-    private bool IsOutOfSpace(ref ScriptOutcome outcome)
+    /// <summary>At <c>maxmemory</c>, Redis refuses a function, or a script with a header, like any command that needs space: together with its transaction.</summary>
+    private static void RefuseWithoutSpace(RespWriter reply, ScriptUse? used, int level)
     {
-        if (outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect || _state.FullNamespaces?.Exceeded is not { } name)
+        if (level < Since.WholeScripts)
+        {
+            reply.Error("OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"u8);
+        }
+        else if (used is not null)
+        {
+            used.Refusal = RespError.ExecRefused([(byte)'-', .. RespError.OutOfMemory]);
+        }
+        else
+        {
+            reply.Error(RespError.OutOfMemory);
+        }
+    }
+
+    /// <summary>A script is whole or undone. So a limit of size that has refused one of its commands ends it with that error, even if <c>pcall</c> has caught it.</summary>
+    /// <param name="outcome">Gets the reply for the client.</param>
+    /// <returns>True when the caller must take the writes back.</returns>
+    private bool HasMetLimit(ScriptHost host, int level, ref ScriptOutcome outcome)
+    {
+        if (outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect)
         {
             return false;
         }
 
-        outcome = outcome with { Reply = [(byte)'-', .. SpaceNeed.Refusal(name), .. "\r\n"u8] };
-        return true;
+        if (_state.FullNamespaces?.Exceeded is { } name)
+        {
+            outcome = outcome with { Reply = [(byte)'-', .. SpaceNeed.Refusal(name), .. "\r\n"u8] };
+            return true;
+        }
+
+        if (level >= Since.WholeScripts && host is { HasWritten: true, LimitError: { } error })
+        {
+            outcome = outcome with { Reply = error };
+            return true;
+        }
+
+        return false;
     }
 
     /// <summary>The interpreter blames the setting, but the user's rule may have lowered it.</summary>
@@ -303,7 +332,7 @@ internal sealed class ScriptRunner : IFeature
         var mustWait = host.Slots.HasMetHandOver || (hasGoneOn && host.Slots.HasMetUnsettledSlot);
         if (level >= Since.ShardRefusals && mustWait && (isLogged || used is null))
         {
-            used?.HasMetHandOver = true;
+            used?.Refusal = Encoding.ASCII.GetBytes(ShardCheck.HandingOver);
             outcome = outcome with { Reply = ShardCheck.HandingOverReply };
             return true;
         }

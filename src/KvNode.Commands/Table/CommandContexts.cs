@@ -129,7 +129,7 @@ internal ref struct WriteContext(CommandArgs args, WriteView db, RespWriter repl
     /// <inheritdoc cref="ReadContext.ScriptBudget"/>
     public SharedScriptBudget? ScriptBudget { get; init; }
 
-    /// <summary>The store had outgrown <c>maxmemory</c> when the command was logged: a script's commands cannot take more.</summary>
+    /// <summary>The store had outgrown <c>maxmemory</c> when the command was logged: a script cannot begin with a write that takes more.</summary>
     public bool HasNoSpace { get; init; }
 
     /// <inheritdoc cref="ReadContext.IsInOneSlot"/>

@@ -22,9 +22,7 @@ internal sealed class CommandGlob
 
     /// <summary>False after the error has been written: the pattern, of names or of keys, is too long.</summary>
     public static bool Fits(ReadOnlySpan<byte> pattern, RespWriter reply) =>
-        pattern.Length <= CommandLimits.PatternBytesMax || reply.Refuse(TooLong);
-
-    public static ReadOnlySpan<byte> TooLong => RespError.Compose("ERR pattern is longer than "u8, CommandLimits.PatternBytesMax, " bytes"u8);
+        pattern.Length <= CommandLimits.PatternBytesMax || reply.RefuseOverLimit(RespError.Compose("ERR pattern is longer than "u8, CommandLimits.PatternBytesMax, " bytes"u8));
 
     /// <param name="name">Its letters are ASCII.</param>
     public static byte[] Encode(string name) => Encoding.ASCII.GetBytes(name.ToLowerInvariant());

@@ -227,7 +227,7 @@ internal sealed class CommandTable
     {
         if (HasLongKey(spec, args))
         {
-            return reply.Refuse(RespError.KeyTooLong);
+            return reply.RefuseOverLimit(RespError.KeyTooLong);
         }
 
         if (!spec.Flags.HasFlag(CommandFlags.Write))
@@ -239,7 +239,7 @@ internal sealed class CommandTable
         {
             if (args[i].Length > valueBytesMax)
             {
-                return reply.Refuse(RespError.Compose("ERR value is longer than "u8, valueBytesMax, " bytes"u8));
+                return reply.RefuseOverLimit(RespError.Compose("ERR value is longer than "u8, valueBytesMax, " bytes"u8));
             }
         }
 

@@ -69,6 +69,9 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary>Errors written since the writer was made.</summary>
     public int Errors { get; private set; }
 
+    /// <summary>Those of the <see cref="Errors"/> that came from <see cref="RefuseOverLimit"/>.</summary>
+    public int LimitErrors { get; private set; }
+
     /// <summary>The client that gets the replies; null: nobody does, or another writer passes them on.</summary>
     public IErrorCounter? Client { get; set; }
 
@@ -158,6 +161,14 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     {
         Error(text);
         return false;
+    }
+
+    /// <summary>As <see cref="Refuse"/>, for a limit of size that Redis lacks. No script expects that error, so a script that meets it is undone.</summary>
+    /// <remarks>PERSISTED from cluster level 8 on: the choice between the two methods decides whether a script's writes stay.</remarks>
+    public bool RefuseOverLimit(ReadOnlySpan<byte> text)
+    {
+        LimitErrors++;
+        return Refuse(text);
     }
 
     /// <summary><c>:n\r\n</c></summary>

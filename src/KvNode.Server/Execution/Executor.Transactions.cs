@@ -140,7 +140,7 @@ internal sealed partial class Executor
         return hasRefused;
     }
 
-    /// <returns>The error if the meter has ended it, or if it is a script that must wait for a hand-over; else null.</returns>
+    /// <returns>The error if the meter has ended it, or if it is a script that takes the transaction back; else null.</returns>
     private byte[]? TryWrite(
         WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level, SharedScriptBudget scriptBudget, WorkBudget budget)
     {
@@ -159,7 +159,7 @@ internal sealed partial class Executor
         try
         {
             Write(command, args, view, replies, level, scriptBudget);
-            return scriptBudget.Writes.HasMetHandOver ? Encoding.ASCII.GetBytes(ShardCheck.HandingOver) : null;
+            return scriptBudget.Writes.Refusal;
         }
         catch (OverBudgetException) when (State.IsReplaying)
         {

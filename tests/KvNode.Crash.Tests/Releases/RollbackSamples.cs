@@ -57,6 +57,7 @@ internal static class RollbackSamples
         ("TS.ADD back:gaps:# 10 1\nTS.ADD back:gaps:# 50 nan\n"
             + "EVAL \"redis.call('SET', KEYS[2], cjson.encode(redis.call('TS.RANGE', KEYS[1], '-', '+', 'AGGREGATION', 'count', 10, 'EMPTY')))\" 2 back:gaps:# back:buckets:#",
             "GET back:buckets:#"),
+        ("EVAL \"redis.call('SET', KEYS[1], 1) redis.pcall('PUBLISH', string.rep('c', 1025), 'm')\" 1 back:half:#", "GET back:half:#"),
         ("RAISEREV 1\nSET back:raised:# value", "GET back:raised:#"),
         ("CONFIG SET namespace-back 'back:cache:* maxmemory=#0mb policy=allkeys-lru'\nSET back:cache:# value", "CONFIG GET namespace-back\nGET back:cache:#"),
         ("ACL SETUSER limited# on >password db=0,20 ~back:* +@all work-budget=50 maxclients=20", "ACL GETUSER limited#"),

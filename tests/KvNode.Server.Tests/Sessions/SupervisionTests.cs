@@ -182,7 +182,7 @@ public sealed class SupervisionTests : IAsyncLifetime
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "1mb"));
         Assert.Equal("-OOM command not allowed when used memory > 'maxmemory'.", client.Text("SET", "x", "1"));
         Assert.StartsWith("-OOM command not allowed when used memory > 'maxmemory'.", client.Text("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "x"), StringComparison.Ordinal);
-        Assert.StartsWith("-OOM allow-oom flag is not set", client.Text("EVAL", "#!lua\nreturn 1", "0"), StringComparison.Ordinal);
+        Assert.StartsWith("-OOM command not allowed", client.Text("EVAL", "#!lua\nreturn 1", "0"), StringComparison.Ordinal);
         Assert.Equal(":1", client.Text("EVAL", "return redis.call('DEL', KEYS[1])", "1", "a0"));
         Assert.Equal("+OK", client.Text("EVAL", "#!lua flags=allow-oom\nreturn redis.call('SET', KEYS[1], 1)", "1", "y"));
         Assert.Equal("+OK", client.Text("MULTI"));

@@ -37,13 +37,13 @@ internal sealed class ScriptUse
     /// <summary>The transaction's slot, which a script without declared keys has too; null: none yet.</summary>
     public int? Slot { get; set; }
 
-    /// <summary>A script must wait for a hand-over of slots, so the whole transaction is taken back.</summary>
-    public bool HasMetHandOver { get; set; }
+    /// <summary>The error with which a script takes its whole transaction back, as when it must wait for a hand-over of slots; null: none does.</summary>
+    public byte[]? Refusal { get; set; }
 
     public void Reset(int? slot)
     {
         _sources.Clear();
-        (_sourceBytes, Steps, Walked, Slot, HasMetHandOver) = (0, 0, 0, slot, false);
+        (_sourceBytes, Steps, Walked, Slot, Refusal) = (0, 0, 0, slot, null);
     }
 
     /// <summary>The limits of the next script.</summary>

@@ -115,6 +115,11 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
                 continue;
             }
 
+            if (i + 1 < args.Count && Ascii.EqualsIgnoreCase(word, "MATCH"u8) && !CommandGlob.Fits(args[i + 1], reply))
+            {
+                return false;
+            }
+
             var error = !reply.FollowsRedis70 && Ascii.EqualsIgnoreCase(word, "NOVALUES"u8) ? "ERR NOVALUES option can only be used in HSCAN"u8
                 : ++i < args.Count ? ReadOption(word, args[i], hasTypes)
                 : RespError.Syntax;
@@ -267,7 +272,8 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
 
         if (Ascii.EqualsIgnoreCase(word, "MATCH"u8))
         {
-            return ReadPattern(operand);
+            ReadPattern(operand);
+            return default;
         }
 
         if (!hasTypes || !Ascii.EqualsIgnoreCase(word, "TYPE"u8))
@@ -279,17 +285,11 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
         return default;
     }
 
-    private ReadOnlySpan<byte> ReadPattern(ReadOnlySpan<byte> pattern)
+    private void ReadPattern(ReadOnlySpan<byte> pattern)
     {
-        if (pattern.Length > CommandLimits.PatternBytesMax)
-        {
-            return CommandGlob.TooLong;
-        }
-
         var range = KeyPattern.RangeOf(pattern, new byte[KeyPattern.RangeBytes(pattern)]);
         _start = range.Start.ToArray();
         _end = range.HasEnd ? range.End.ToArray() : null;
         _matcher = KeyPattern.MatchesAll(pattern) ? null : new KeyMatcher(pattern);
-        return default;
     }
 }

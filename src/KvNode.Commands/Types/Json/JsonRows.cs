@@ -97,7 +97,11 @@ internal static class JsonRows
 
     private static void Refuse(RespWriter reply, string? error)
     {
-        if (error is not null)
+        if (ReferenceEquals(error, JsonBuffer.TooLong))
+        {
+            _ = reply.RefuseOverLimit(Encoding.Latin1.GetBytes(JsonBuffer.TooLong));
+        }
+        else if (error is not null)
         {
             reply.Error(Encoding.Latin1.GetBytes(error));
         }

@@ -114,7 +114,7 @@ internal static class SortedSetAlgebraCommands
 
         if (!WholeSets.Fit(sources, cx.Level, ProtocolLimits.ReplyBytesMax, cx.Db.Meter))
         {
-            cx.Reply.Error("ERR the members are too long together"u8);
+            _ = cx.Reply.RefuseOverLimit("ERR the members are too long together"u8);
             return;
         }
 

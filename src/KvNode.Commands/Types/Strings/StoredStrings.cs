@@ -49,7 +49,7 @@ internal static class StoredStrings
     {
         if (cx.State.EntryMemory.Bytes is var bytesMax && text.Length > bytesMax)
         {
-            return cx.Reply.Refuse(Encoding.ASCII.GetBytes(
+            return cx.Reply.RefuseOverLimit(Encoding.ASCII.GetBytes(
                 $"ERR the old value is longer than {MemoryBound.Describe(bytesMax)}, so nothing was changed; read it with GET, or give that member more memory"));
         }
 

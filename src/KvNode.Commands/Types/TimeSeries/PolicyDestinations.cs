@@ -24,7 +24,7 @@ internal static class PolicyDestinations
             cx.Db.Meter.Visit(key.Length + labels.Length);
             if (key.Length > CommandLimits.KeyBytesMax)
             {
-                return cx.Reply.Refuse("ERR TSDB: the key is too long for the names of the keys that ts-compaction-policy creates"u8);
+                return cx.Reply.RefuseOverLimit("ERR TSDB: the key is too long for the names of the keys that ts-compaction-policy creates"u8);
             }
 
             if (LabelsOf(labels, rule) is null)

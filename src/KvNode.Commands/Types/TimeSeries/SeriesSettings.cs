@@ -130,7 +130,7 @@ internal struct SeriesSettings
 
             if (!SeriesLabels.TryAdd(labels, args[at]) || !SeriesLabels.TryAdd(labels, args[at + 1]))
             {
-                return reply.Refuse(RespError.Compose("ERR TSDB: the labels of a series have at most "u8, CommandLimits.SeriesLabelBytesMax, " bytes"u8));
+                return reply.RefuseOverLimit(RespError.Compose("ERR TSDB: the labels of a series have at most "u8, CommandLimits.SeriesLabelBytesMax, " bytes"u8));
             }
         }
 

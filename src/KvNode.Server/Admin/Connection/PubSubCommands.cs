@@ -238,7 +238,7 @@ internal static class PubSubCommands
         }
 
         return name.Length <= Limits.ChannelBytesMax
-            || reply.Refuse(RespError.Compose("ERR the name of a channel is longer than "u8, Limits.ChannelBytesMax, " bytes"u8));
+            || reply.RefuseOverLimit(RespError.Compose("ERR the name of a channel is longer than "u8, Limits.ChannelBytesMax, " bytes"u8));
     }
 
     private static void Publish(ref WriteContext cx, TopicKind kind)

@@ -158,7 +158,7 @@ internal static class SortCommands
         }
         catch (ReplyTooLargeException)
         {
-            cx.Reply.Error("ERR the elements are too long together"u8);
+            _ = cx.Reply.RefuseOverLimit("ERR the elements are too long together"u8);
             return;
         }
 

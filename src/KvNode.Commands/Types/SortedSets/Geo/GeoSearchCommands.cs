@@ -133,7 +133,7 @@ internal static class GeoSearchCommands
         }
         catch (ReplyTooLargeException)
         {
-            cx.Reply.Error("ERR the members are too long together"u8);
+            _ = cx.Reply.RefuseOverLimit("ERR the members are too long together"u8);
             return;
         }
 
