@@ -14,6 +14,8 @@ need_command chromium chromium
 /usr/bin/python3 -c 'import redis, celery, rq' 2>/dev/null ||
     install_packages "redis-py, Celery or RQ" python3-redis python3-celery python3-rq
 need_command sidekiq ruby-sidekiq
+php -r 'require "Illuminate/Queue/autoload.php"; require "Illuminate/Redis/autoload.php"; require "Illuminate/Events/autoload.php"; new Redis();' >/dev/null 2>&1 ||
+    install_packages "Laravel's queue" php-cli php-redis php-illuminate-queue php-illuminate-redis php-illuminate-events
 
 mkdir -p "$target"
 if [ ! -x "$target/exporter/usr/bin/prometheus-redis-exporter" ]; then
