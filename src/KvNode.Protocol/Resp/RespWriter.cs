@@ -69,7 +69,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary>Errors written since the writer was made.</summary>
     public int Errors { get; private set; }
 
-    /// <summary>Those of the <see cref="Errors"/> that came from <see cref="RefuseOverLimit"/>.</summary>
+    /// <summary>Counts the <see cref="Errors"/> that came from <see cref="RefuseOverLimit"/>.</summary>
     public int LimitErrors { get; private set; }
 
     /// <summary>The client that gets the replies; null: nobody does, or another writer passes them on.</summary>
