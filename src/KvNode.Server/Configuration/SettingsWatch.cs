@@ -221,7 +221,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
 
     /// <param name="first">The settings when the node had caught up. A later change of the cluster wins over one that still waits here.</param>
     /// <returns>The names that still wait, and the log's refusal if there was one.</returns>
-    private async Task<(List<string> Waiting, string? Failure)> TakeAsync(Proposer proposer, int level, ClusterSettings first)
+    private async Task<(List<string> Waiting, string? Problem)> TakeAsync(Proposer proposer, int level, ClusterSettings first)
     {
         var settings = ClusterSettings.Of(_store);
         var changes = ClusterSettings.RowsWith(_wanted.Values.Keys.Concat(_notes.Names)).Select(row => (Row: row, Text: NextOf(row, row.TextOf(settings))))
