@@ -49,7 +49,7 @@
 #   MirrorTests       two mirrored clusters: equal keys after a broken link and the deaths of leaders
 #   FeedCopyTests     a copy from a change feed equals the keys, while leaders die and slots move
 #   FeedDeliveryTests a million keys expire while leaders die: one entry of a feed for each; takes its own time
-#   SearchModelTests  queries equal a model while leaders die, and through the upgrade from 1.4.0
+#   SearchModelTests  queries equal a model while leaders die, and through the upgrade from the last release
 #   SearchApplicationTests
 #                     RedisVL's hybrid queries and cache on 100,000 documents in three languages; takes its own time
 #   ArqTests          arq: 10,000 jobs, with workers at three nodes; takes its own time
@@ -78,7 +78,7 @@
 #   Image             tests/image.sh: the Dockerfile, built and run; takes its own time
 #   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
 #                     each in a process of its own, with its log in artifacts/soak
-#   Upgrades          EarlierProgramTests, SearchModelTests and Containers.KubernetesTests
+#   Upgrades          EarlierProgramTests, SearchModelTests, CertificateAccessTests and Containers.KubernetesTests
 #   Soaks             all others
 # All of them without it. Crashes, upgrades, OperatorDayTests, LongLogTests, FailoverTests, ModuleSizeTests and the two of bounds run the program of ./build.sh release,
 # the others that of ./build.sh.
@@ -87,7 +87,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
+upgrades="EarlierProgramTests SearchModelTests CertificateAccessTests Containers.KubernetesTests"
 trials="LongTrialTests OperatorDay.OperatorDayTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests Front.FrontRowTests StreamStateTests ReplicaRowTests CollectionOrderTests
@@ -161,7 +161,7 @@ for class in $classes; do
             need_container_tools
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
-        SearchModelTests | LongTrialTests)
+        SearchModelTests | CertificateAccessTests | LongTrialTests)
             project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
             KVNODE_RELEASE_1_5_0=$(tests/releases/build.sh 1.5.0)
             KVNODE_RELEASE_1_6_0=$(tests/releases/build.sh 1.6.0)

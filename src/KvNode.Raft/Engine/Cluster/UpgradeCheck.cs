@@ -1,3 +1,4 @@
+using System.Security.Authentication;
 using KvNode.Raft.Core;
 using KvNode.Raft.Transport;
 
@@ -113,7 +114,9 @@ internal sealed class UpgradeCheck(RaftOptions options, PeerTransport links, ulo
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or FormatException)
         {
-            return e.InnerException is PeerRefusedException { IsTooOld: true } ? Finding.IsEarlier : Finding.Nothing;
+            // A member whose certificate lacks its host cannot be called, and takes part only by its own calls. This release does not start like that.
+            var isMisnamed = options.Security.NeedsCallerCheck && e.InnerException is AuthenticationException;
+            return isMisnamed || e.InnerException is PeerRefusedException { IsTooOld: true } ? Finding.IsEarlier : Finding.Nothing;
         }
     }
 }
