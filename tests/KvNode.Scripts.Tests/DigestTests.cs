@@ -36,9 +36,9 @@ public sealed class DigestTests
     }
 
     [Theory]
-    [InlineData("DOTNET_EnableHWIntrinsic")]
-    [InlineData("DOTNET_TieredCompilation")]
-    public void ResultDoesNotDependOn(string feature)
+    [InlineData("DOTNET_EnableHWIntrinsic", "0")]
+    [InlineData("DOTNET_TieredCompilation", "1")]
+    public void ResultDoesNotDependOn(string feature, string value)
     {
         var start = new ProcessStartInfo("dotnet") { RedirectStandardOutput = true, UseShellExecute = false };
         string[] arguments =
@@ -51,7 +51,7 @@ public sealed class DigestTests
             start.ArgumentList.Add(argument);
         }
 
-        start.Environment[feature] = "0";
+        start.Environment[feature] = value;
         using var process = Process.Start(start)!;
         var output = process.StandardOutput.ReadToEnd();
         process.WaitForExit();

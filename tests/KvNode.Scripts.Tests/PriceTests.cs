@@ -101,9 +101,9 @@ public sealed class PriceTests
         var allocated = 0L;
         var thread = new Thread(() =>
         {
-            var before = GC.GetAllocatedBytesForCurrentThread();
+            var before = Allocations.OfThread;
             outcome = script.Run(new SilentHost(), [], [], settings);
-            allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+            allocated = Allocations.OfThread - before;
         })
         { IsBackground = true };
         thread.Start();

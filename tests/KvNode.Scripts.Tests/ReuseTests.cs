@@ -96,7 +96,7 @@ public sealed class ReuseTests
     public void AShortRunAllocatesOnlyItsReply()
     {
         var (script, host, keys, arguments) = (Compile("return #KEYS[1] + #ARGV[2]"), new SilentHost(), Words("key"), Words("1", "22"));
-        Assert.InRange(Allocations.Least(() => script.Run(host, keys, arguments, Small)), 0, 32);
+        Assert.InRange(Allocations.WhenWarm(() => script.Run(host, keys, arguments, Small)), 0, 32);
     }
 
     private static Script Compile(string source)

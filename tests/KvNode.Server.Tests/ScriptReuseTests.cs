@@ -11,7 +11,7 @@ using Xunit;
 namespace KvNode.Server.Tests;
 
 /// <summary>A node keeps compiled scripts, and the memory of its last call. No reply may depend on them.</summary>
-/// <remarks>It runs alone, because the JIT compiler optimizes nothing while other tests keep calling new methods.</remarks>
+/// <remarks>It runs alone, because its counts of allocations depend on pools that all tests share.</remarks>
 [Collection(nameof(WholeProcess))]
 public sealed class ScriptReuseTests
 {
@@ -72,7 +72,6 @@ public sealed class ScriptReuseTests
         }
     }
 
-    /// <summary>Code that the JIT compiler has not optimized yet boxes enums, so the first rounds allocate more.</summary>
     [Theory]
     [InlineData("local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end return n")]
     [InlineData("return redis.call('EXISTS', KEYS[1])")]
@@ -86,22 +85,19 @@ public sealed class ScriptReuseTests
         _ = Apply(keyspace, state, "EVAL", source, "1", "k", "60000");
         var (raw, ranges) = Wire.Encode([.. ((string[])["EVALSHA", Script.NameOf(Wire.Bytes(source)), "1", "k", "60000"]).Select(Wire.Bytes)]);
         Assert.True(CommandTable.Default.TryFindRow(new CommandArgs(raw, ranges), out var row));
-        var least = long.MaxValue;
-        for (var round = 0; round < 5000 && least > BytesMax; round++)
+        var allocated = 0L;
+        keyspace.Write(view => allocated = Allocations.WhenWarm(() =>
         {
-            keyspace.Write(view => least = Allocations.Least(() =>
+            for (var call = 0; call < Calls; call++)
             {
-                for (var call = 0; call < Calls; call++)
-                {
-                    reply.Reset();
-                    var cx = new WriteContext(new CommandArgs(raw, ranges), view, reply) { Channels = channels, State = state, Level = ClusterLevel.OfThisProgram };
-                    ((WriteCommand)row).Run(ref cx);
-                }
-            }));
-        }
+                reply.Reset();
+                var cx = new WriteContext(new CommandArgs(raw, ranges), view, reply) { Channels = channels, State = state, Level = ClusterLevel.OfThisProgram };
+                ((WriteCommand)row).Run(ref cx);
+            }
+        }));
 
         Assert.StartsWith(":", Wire.Text(reply.Written), StringComparison.Ordinal);
-        Assert.InRange(least, 0, BytesMax);
+        Assert.InRange(allocated, 0, BytesMax);
     }
 
     private static string Run(CommandRunner node, params string[] words) => node.Run([.. words.Select(Wire.Bytes)]);

@@ -116,12 +116,12 @@ public sealed class ScriptTests
             _ = node.Run("RPUSH"u8.ToArray(), "l"u8.ToArray(), new byte[1_000_000]);
         }
 
-        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        var allocated = Testing.Allocations.OfThread;
         Assert.StartsWith(
             "-ERR script used more than its budget of memory",
             node.Run([.. new[] { "EVAL", "return #redis.call('LRANGE', 'l', 0, -1)", "0" }.Select(Wire.Bytes)]),
             StringComparison.Ordinal);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, 20_000_000);
+        Assert.InRange(Testing.Allocations.OfThread - allocated, 0, 20_000_000);
     }
 
     /// <summary>Nobody knows how long a script takes before it has run, however short it is and however short the last ones were.</summary>

@@ -289,7 +289,7 @@ public sealed class InlineItemsTests : IDisposable
 
         long Read()
         {
-            var before = GC.GetAllocatedBytesForCurrentThread();
+            var before = Testing.Allocations.OfThread;
             var map = new Collection(view, "map"u8, Maps.Tag);
             bool isFound;
             using (var items = map.OrderOf(Collection.Member, map.Items).ScanFrom(1, descending: false))
@@ -297,7 +297,7 @@ public sealed class InlineItemsTests : IDisposable
                 isFound = items.MoveNext() && map.TryGet(Collection.Member, items.Name, out _);
             }
 
-            return isFound ? GC.GetAllocatedBytesForCurrentThread() - before : -1;
+            return isFound ? Testing.Allocations.OfThread - before : -1;
         }
     }
 

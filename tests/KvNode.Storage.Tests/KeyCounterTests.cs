@@ -225,9 +225,9 @@ public sealed class KeyCounterTests : IDisposable
         using var later = new TestBatch(store, 2);
         later.View.AdvanceClock(3);
         Assert.Equal(Keys - 1, later.View.Count);
-        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        var allocated = Allocations.OfThread;
         Assert.Equal(Keys - 1, later.View.Count);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, Keys);
+        Assert.InRange(Allocations.OfThread - allocated, 0, Keys);
     }
 
     /// <summary>A script may ask after each of its writes, and lose these writes again.</summary>

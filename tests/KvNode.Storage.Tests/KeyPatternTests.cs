@@ -222,7 +222,7 @@ public sealed class KeyPatternTests
         Assert.False(longest.Matches(key));
         _ = KeyPattern.RangeOf(pattern, buffer);
 
-        var allocated = Allocations.Least(() =>
+        var allocated = Allocations.WhenWarm(() =>
         {
             for (var i = 0; i < 1000; i++)
             {

@@ -109,11 +109,11 @@ public sealed class LongNameTests : IDisposable
         var content = SnapshotSupport.Decompress(SnapshotOf(store, new SnapshotHeader(1, 1, 0, 0, [])));
         BinaryPrimitives.WriteUInt32LittleEndian(content.AsSpan(content.AsSpan().IndexOf("the name"u8) - sizeof(uint)), length);
         var forged = new MemoryStream(SnapshotSupport.Compress(content));
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Testing.Allocations.OfThread;
         using var reader = new SnapshotReader(forged, TestLayouts.All);
         Assert.True(reader.MoveNext());
         Assert.Contains(message, Assert.Throws<SnapshotFormatException>(() => reader.MoveNextItem()).Message, StringComparison.Ordinal);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 2 << 20);
+        Assert.InRange(Testing.Allocations.OfThread - before, 0, 2 << 20);
     }
 
     private static byte[] Name(int length, char last)

@@ -99,7 +99,7 @@ public sealed class ViewPinTests : IDisposable
     public void TwoViewsAndABatchAllocateNothing()
     {
         OpenAll();
-        Assert.Equal(0, Allocations.Least(OpenAll));
+        Assert.Equal(0, Allocations.WhenWarm(OpenAll));
 
         void OpenAll()
         {

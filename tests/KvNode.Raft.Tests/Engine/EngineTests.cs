@@ -494,9 +494,9 @@ public sealed class EngineTests
             new EngineDisks(FileDisk.OpenOrCreate(directory.Path), new SimDisk(), new WalOptions { SegmentBytes = 1 << 20 }, 1));
         await engine.StartAsync(machine, CancellationToken.None);
         using var proposal = new ReusedBatch();
-        // The first rounds may pay for code being compiled again; an allocation per commit would be in every one.
-        var least = (Machine: long.MaxValue, Proposal: long.MaxValue);
-        for (var round = 0; round < 5 && least != (0, 0); round++)
+
+        // The first round initializes types and fills pools.
+        for (var round = 0; round < 2; round++)
         {
             machine.Restart();
             proposal.Restart();
@@ -505,11 +505,9 @@ public sealed class EngineTests
                 engine.Propose(proposal);
                 proposal.Wait();
             }
-
-            least = (Math.Min(least.Machine, machine.Allocated), Math.Min(least.Proposal, proposal.Allocated));
         }
 
-        Assert.Equal((0, 0), least);
+        Assert.Equal((0, 0), (machine.Allocated, proposal.Allocated));
     }
 
     /// <summary>What its calling thread allocates between the first and the last look at it.</summary>
@@ -521,7 +519,7 @@ public sealed class EngineTests
 
         public void Look()
         {
-            var now = GC.GetAllocatedBytesForCurrentThread();
+            var now = Testing.Allocations.OfThread;
             _first = _first == 0 ? now : _first;
             Allocated = now - _first;
         }

@@ -112,7 +112,7 @@ public sealed class SnapshotMetaFileTests
         {
             var isOurs = random.Next(2) == 0;
             var damaged = Mutation.Of(random, isOurs ? ours : original);
-            var before = GC.GetAllocatedBytesForCurrentThread();
+            var before = Allocations.OfThread;
             try
             {
                 var info = SnapshotMetaFile.Decode(damaged);
@@ -125,7 +125,7 @@ public sealed class SnapshotMetaFileTests
                 // As it should be.
             }
 
-            var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+            var allocated = Allocations.OfThread - before;
             Assert.True(allocated < 64 * 1024, $"round {round}: {allocated} bytes allocated");
         }
     });

@@ -30,9 +30,9 @@ public sealed class TransportCostTests
         Assert.False(delivering.IsCompleted);
         connection.Ping();
         Run(count);
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Testing.Allocations.OfThread;
         Run(count);
-        var bytes = GC.GetAllocatedBytesForCurrentThread() - before;
+        var bytes = Testing.Allocations.OfThread - before;
         Assert.Equal(2 * 2 * count, sink.Messages);
 
         // A little for the pools to settle; one object for each message would be half a million.

@@ -146,9 +146,9 @@ public sealed class WalCoveredDamageTests
         new Random(1).NextBytes(payload);
         log.Append([WalRecord.Entry(new EntryId(1, 1), EntryKind.Normal, payload)]);
         var check = new SegmentCheck(log, static () => { });
-        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        var allocated = Testing.Allocations.OfThread;
         Assert.Empty(check.FindDamage());
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, PayloadBytes / 10);
+        Assert.InRange(Testing.Allocations.OfThread - allocated, 0, PayloadBytes / 10);
         foreach (var at in (int[])[2000, 100_000, PayloadBytes])
         {
             disk.Raw(WalFormat.SegmentName(1))[at] ^= 1;

@@ -104,9 +104,9 @@ public sealed class WalReadTests
 
             var entries = log.ReadEntries(2, ulong.MaxValue, long.MaxValue);
             var buffer = new byte[lengths.Sum() + 1000];
-            var before = GC.GetAllocatedBytesForCurrentThread();
+            var before = Allocations.OfThread;
             entries.AddRange(log.ReadEntries(2, ulong.MaxValue, long.MaxValue, buffer));
-            Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100_000);
+            Assert.InRange(Allocations.OfThread - before, 0, 100_000);
             Assert.Equal(2 * lengths.Length, entries.Count);
             entries.ForEach(AssertIsTrue);
         }

@@ -280,7 +280,7 @@ public sealed class WalSegmentTests
         {
             WalRecord[] records = new WalRecord[2];
             var payload = new byte[300];
-            Assert.Equal(0, Allocations.Least(() =>
+            Assert.Equal(0, Allocations.WhenWarm(() =>
             {
                 for (var i = 0; i < 200; i++)
                 {

@@ -83,7 +83,7 @@ public sealed class ReadAheadTests : IDisposable
         const int Bytes = 4 << 20;
         var plan = Plan(100, Bytes);
         var allocated = new ConcurrentDictionary<int, long>();
-        _store.BeforeOpen = _ => allocated[Environment.CurrentManagedThreadId] = GC.GetAllocatedBytesForCurrentThread();
+        _store.BeforeOpen = _ => allocated[Environment.CurrentManagedThreadId] = Testing.Allocations.OfThread;
         using var ahead = new ReadAhead(_store, plan);
         plan.ForEach(item => ahead.Open(item.Name).CopyTo(Stream.Null));
         Assert.InRange(allocated.Values.Sum(), 1, ArchiveLimits.ReadAheadBytesMax + Bytes);

@@ -203,7 +203,7 @@ public class CommandTableTests
         // The first rounds fill caches, and a chunk of the write buffer.
         store.Write(db => Round(db, 10));
         var allocated = 0L;
-        store.Write(db => allocated = Allocations.Least(() => Round(db, 1000)));
+        store.Write(db => allocated = Allocations.WhenWarm(() => Round(db, 1000)));
         Assert.Equal(0, allocated);
         Assert.Equal("+OK\r\n$5\r\nvalue\r\n$-1\r\n", Wire.Text(reply.Written));
 

@@ -240,9 +240,9 @@ public sealed class DumpTests
         payload.Raw(new byte[9]);
         runner.Store.Write(db =>
         {
-            var before = GC.GetAllocatedBytesForCurrentThread();
+            var before = Allocations.OfThread;
             Assert.True(ValueDump.TryStore(db, "k"u8, payload.Written, expireAtMs: 0, new RdbRules(ClusterLevel.OfThisProgram)));
-            Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Fields);
+            Assert.InRange(Allocations.OfThread - before, 0, Fields);
         });
     }
 

@@ -67,25 +67,20 @@ public sealed class EventCostTests : IDisposable
         _channels.Events.Listeners.Count(new Topic(topic.Contains('*', StringComparison.Ordinal) ? TopicKind.Pattern : TopicKind.Channel, Wire.Bytes(topic)), change);
     }
 
-    /// <inheritdoc cref="Testing.Allocations.Least"/>
-    private long Allocated(string line) => Enumerable.Range(0, 5).Min(_ => AllocatedOnce(line));
-
-    private long AllocatedOnce(string line)
+    private long Allocated(string line)
     {
         using var reply = new RespWriter();
         var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
         var bytes = 0L;
-        _store.Write(db =>
+        _store.Write(db => bytes = Testing.Allocations.WhenWarm(() =>
         {
             var mark = db.Mark();
             var cx = new WriteContext(new CommandArgs(raw, ranges), db, reply) { Channels = _channels, State = _state, Level = ClusterLevel.OfThisProgram };
             _ = CommandTable.Default.TryFindRow(cx.Args, out var row);
             _state.Indexes.Watch(db, _channels.Events);
-            bytes = -GC.GetAllocatedBytesForCurrentThread();
             ((WriteCommand)row!).RunAndNotify(ref cx);
-            bytes += GC.GetAllocatedBytesForCurrentThread();
             db.UndoTo(mark);
-        });
+        }));
         Assert.Equal(0, reply.Errors);
         return bytes;
     }

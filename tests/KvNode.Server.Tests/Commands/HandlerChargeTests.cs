@@ -47,9 +47,9 @@ public sealed class HandlerChargeTests : IDisposable
     public void GatheredMembersEndAtTheBudgetOfMemory(string command)
     {
         const int BytesMax = 4 << 20;
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Testing.Allocations.OfThread;
         Assert.True(Run(command, BytesMax).IsOutOfMemory);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 8 * BytesMax);
+        Assert.InRange(Testing.Allocations.OfThread - before, 0, 8 * BytesMax);
     }
 
     /// <summary>A trim that keeps few elements copies them, unless they are long.</summary>

@@ -49,9 +49,9 @@ public sealed class HeavyKeysTests
     public void NewKeysAllocateNothingOnceTheTableIsFull()
     {
         AddCold(3 * CommandLimits.HeavyKeysMax);
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Testing.Allocations.OfThread;
         AddCold(100_000);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 10_000);
+        Assert.InRange(Testing.Allocations.OfThread - before, 0, 10_000);
     }
 
     [Fact]

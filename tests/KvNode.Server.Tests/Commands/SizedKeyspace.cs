@@ -225,5 +225,5 @@ internal sealed class SizedKeyspace : IDisposable
         return new(after.Work - before.Work, after.Steps - before.Steps, after.Bytes - before.Bytes);
     }
 
-    private static CountedCost Now(KeyspaceView view) => new(view.Meter.Work, view.Layers.Steps, GC.GetAllocatedBytesForCurrentThread() + view.Layers.Top.RecordBytes);
+    private static CountedCost Now(KeyspaceView view) => new(view.Meter.Work, view.Layers.Steps, Testing.Allocations.OfThread + view.Layers.Top.RecordBytes);
 }

@@ -97,9 +97,9 @@ public sealed class FeedLimitTests : IDisposable
         long Allocated(string prefix)
         {
             var writes = SlotNode.Lines([.. Enumerable.Range(0, 500).Select(i => $"SET {prefix}{i} v")]);
-            var before = GC.GetAllocatedBytesForCurrentThread();
+            var before = Testing.Allocations.OfThread;
             _ = _node.Log.Apply(writes);
-            return GC.GetAllocatedBytesForCurrentThread() - before;
+            return Testing.Allocations.OfThread - before;
         }
     }
 

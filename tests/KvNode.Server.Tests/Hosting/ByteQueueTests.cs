@@ -10,10 +10,7 @@ public sealed class ByteQueueTests
     public void ShortRepliesToThousandsOfClientsAllocateNothing()
     {
         var queues = Enumerable.Range(0, 10_000).Select(static _ => new ByteQueue()).ToArray();
-        AnswerAll(queues);
-        var before = GC.GetAllocatedBytesForCurrentThread();
-        AnswerAll(queues);
-        Assert.Equal(0, GC.GetAllocatedBytesForCurrentThread() - before);
+        Assert.Equal(0, Allocations.WhenWarm(() => AnswerAll(queues)));
     }
 
     [Theory]

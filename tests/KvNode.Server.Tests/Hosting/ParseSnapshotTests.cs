@@ -37,9 +37,9 @@ public sealed class ParseSnapshotTests : IDisposable
         var file = OwnOf(
             new Record(Wire.Bytes("doc"), Wire.Bytes("1")) { Database = 1 }, OfSystem("aother", "idx"), OfSystem("didx", Encode(Create)),
             OfSystem("xidx", "") with { Kind = HashType.Tag, Fields = [.. Enumerable.Range(0, 200_000).Select(static number => (Wire.Bytes($"{number:d40}"), Array.Empty<byte>()))] });
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         var result = Run(file);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 << 20);
+        Assert.InRange(Allocations.OfThread - before, 0, 4 << 20);
         Assert.Equal((0, Encode(Create) + Encode("FT.ALIASADD other idx") + Encode("SELECT 1") + Commands("doc=1"), ""), result);
 
         static Record OfSystem(string key, string value) => new(Wire.Bytes(key), Wire.Bytes(value)) { Database = KeyspaceView.SystemDatabase };
@@ -287,9 +287,9 @@ public sealed class ParseSnapshotTests : IDisposable
 
         file.Position = 0;
         using var output = new CountingStream();
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         Assert.Equal(0, ParseSnapshot.Run(file, output, TextWriter.Null));
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 << 20);
+        Assert.InRange(Allocations.OfThread - before, 0, 4 << 20);
         Assert.InRange(output.Written, written, written + 10_000);
     }
 

@@ -90,7 +90,7 @@ public sealed class BufferPoolTests
     {
         using var reader = new CommandReader(new RespLimits());
         var piece = new byte[1_000_000];
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Testing.Allocations.OfThread;
         Assert.Equal(ReadStatus.NeedMore, reader.TryRead("*2\r\n$4\r\nECHO\r\n$64000000\r\n"u8, out _, out _));
         for (var i = 0; i < 63; i++)
         {
@@ -98,7 +98,7 @@ public sealed class BufferPoolTests
         }
 
         Assert.InRange(reader.HeldBytes, 63_000_000, 2 * 64_000_000);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 * ProtocolLimits.PooledBufferBytesMax);
+        Assert.InRange(Testing.Allocations.OfThread - before, 0, 4 * ProtocolLimits.PooledBufferBytesMax);
         reader.Reset();
         Assert.Equal(0, reader.HeldBytes);
     }

@@ -145,7 +145,7 @@ public sealed class RespLimitTests
 
         var waiting = 0;
         var held = 0;
-        Assert.Equal(0, Allocations.Least(() => Skip(160)));
+        Assert.Equal(0, Allocations.WhenWarm(() => Skip(160)));
         Skip(1600 - waiting);
         Assert.Equal(104_857_600, 1600 * piece.Length);
         Assert.Equal(1600, waiting);
@@ -168,7 +168,7 @@ public sealed class RespLimitTests
     {
         var limits = new RespLimits { ValueBytesMax = 512 * 1024 * 1024 };
         using var reader = new CommandReader(limits);
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
 
         Assert.Equal(ReadStatus.NeedMore, reader.TryRead("*1048576\r\n$536870912\r\n"u8, out _, out _));
         Assert.InRange(reader.HeldBytes, 1, 1024);
@@ -176,7 +176,7 @@ public sealed class RespLimitTests
 
         Assert.Equal(100_022, reader.BufferedBytes);
         Assert.InRange(reader.HeldBytes, 100_022, 4 * 100_022);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 8 * 100_022);
+        Assert.InRange(Allocations.OfThread - before, 0, 8 * 100_022);
     }
 
     [Fact]

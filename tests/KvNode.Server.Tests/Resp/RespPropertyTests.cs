@@ -78,7 +78,7 @@ public sealed class RespPropertyTests
     private static void CheckMemory(RespLimits limits, byte[][] pieces, int inputBytes)
     {
         using var reader = new CommandReader(limits);
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         var steps = 0;
         foreach (var piece in pieces)
         {
@@ -95,7 +95,7 @@ public sealed class RespPropertyTests
             }
         }
 
-        var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        var allocated = Allocations.OfThread - before;
         Assert.InRange(steps, 0, inputBytes);
         Assert.InRange(allocated, 0, (64L * inputBytes) + 65_536);
     }

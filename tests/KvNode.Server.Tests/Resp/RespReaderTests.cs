@@ -142,7 +142,7 @@ public sealed class RespReaderTests
         byte[] pipeline = [.. set, .. set, .. set, .. "SET a 'b c'\r\n"u8];
         using var reader = new CommandReader(new RespLimits());
         var commands = 0;
-        Assert.Equal(0, Allocations.Least(() => commands = ReadInHalves(reader, pipeline, 200)));
+        Assert.Equal(0, Allocations.WhenWarm(() => commands = ReadInHalves(reader, pipeline, 200)));
         Assert.Equal(800, commands);
     }
 
@@ -153,7 +153,7 @@ public sealed class RespReaderTests
         var input = RespFeeder.Encode("SET"u8.ToArray(), "k"u8.ToArray(), new byte[1024 * 1024]);
         using var reader = new CommandReader(new RespLimits());
         var commands = 0;
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         var began = Testing.Posix.ThreadTime();
         for (var at = 0; at < input.Length; at++)
         {
@@ -163,7 +163,7 @@ public sealed class RespReaderTests
 
         Assert.Equal(1, commands);
         Assert.InRange(Testing.Posix.ThreadTime() - began, TimeSpan.Zero, TimeSpan.FromSeconds(20));
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 5L * 1024 * 1024);
+        Assert.InRange(Allocations.OfThread - before, 0, 5L * 1024 * 1024);
     }
 
     [Fact]

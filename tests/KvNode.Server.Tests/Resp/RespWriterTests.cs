@@ -110,7 +110,7 @@ public sealed class RespWriterTests
         var value = new byte[100];
         Write(reply, value);
 
-        var allocated = Allocations.Least(() =>
+        var allocated = Allocations.WhenWarm(() =>
         {
             for (var i = 0; i < 1000; i++)
             {

@@ -10,7 +10,7 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-/// <remarks>It runs alone, because the JIT compiler optimizes nothing while other tests keep calling new methods.</remarks>
+/// <remarks>It runs alone, because its counts of allocations depend on pools that all tests share.</remarks>
 [Collection(nameof(WholeProcess))]
 public sealed class DispatcherTests
 {
@@ -18,9 +18,7 @@ public sealed class DispatcherTests
 
     // A pass may allocate for its view or its batch. The smallest object has 24 bytes.
     private const int BytesMax = 12 * Commands;
-    private const int RoundsMax = 5000;
 
-    /// <summary>Code that the JIT compiler has not optimized yet boxes enums, so the first rounds allocate.</summary>
     [Theory]
     [InlineData("GET k", true)]
     [InlineData("GET k", false)]
@@ -35,13 +33,9 @@ public sealed class DispatcherTests
         using var session = new Session(node.Services, new ClientConnection(node.Services, new Nowhere(), info, Assert.Fail, CancellationToken.None));
         var raw = CommandArgs.Encode([.. command.Split(' ').Select(Wire.Bytes)]);
         byte[] pipeline = [.. Enumerable.Repeat(raw, Commands).SelectMany(static bytes => bytes)];
-        for (var round = 0; BytesAllocatedBy(session, new ReadOnlySequence<byte>(pipeline)) is > BytesMax and var bytes; round++)
-        {
-            Assert.True(round < RoundsMax, $"{bytes} bytes for {Commands} commands");
-            await session.Connection.WhenDrainedAsync();
-            await Task.Delay(50, TestContext.Current.CancellationToken);
-        }
-
+        _ = BytesAllocatedBy(session, new ReadOnlySequence<byte>(pipeline));
+        await session.Connection.WhenDrainedAsync();
+        Assert.InRange(BytesAllocatedBy(session, new ReadOnlySequence<byte>(pipeline)), 0, BytesMax);
         await session.Connection.WhenDrainedAsync();
         Assert.Equal(0, node.Services.Stats.Errors.Total);
     }
@@ -54,7 +48,7 @@ public sealed class DispatcherTests
 
     private static long BytesAllocatedBy(Session session, ReadOnlySequence<byte> received)
     {
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Testing.Allocations.OfThread;
         for (var turn = Turn.Yield; turn != Turn.NeedMore;)
         {
             Assert.True(turn == Turn.Yield);
@@ -64,7 +58,7 @@ public sealed class DispatcherTests
             pass.End();
         }
 
-        return GC.GetAllocatedBytesForCurrentThread() - before;
+        return Testing.Allocations.OfThread - before;
     }
 
     private sealed class Nowhere : IDuplexPipe

@@ -62,9 +62,9 @@ public sealed class RespClientTests
         var reply = $"${Length}\r\n{new string('a', Length)}\r\n";
         using var server = new Server(command => command.Contains("PING", StringComparison.Ordinal) ? "+PONG\r\n" : reply);
         using var client = Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(server.Address));
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         Assert.Equal(Length, client.Ask("DUMP").Text!.Length);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, Length, Length * 3 / 2);
+        Assert.InRange(Allocations.OfThread - before, Length, Length * 3 / 2);
         Assert.Equal("PONG", client.Ask("PING").ToString());
     }
 

@@ -78,7 +78,7 @@ public sealed class CommandSinkTests : IDisposable
         {
             view.ValueWatcher = watcher;
             changes.Reset();
-            allocated.Add(Enumerable.Range(0, 20).Min(_ => AllocatedByWrites(view)));
+            allocated.Add(Testing.Allocations.WhenWarm(() => WriteEachType(view)));
         }
 
         view.ValueWatcher = null;
@@ -86,9 +86,8 @@ public sealed class CommandSinkTests : IDisposable
         Assert.InRange(allocated[2], 0, allocated[1]);
     });
 
-    private static long AllocatedByWrites(WriteView view)
+    private static void WriteEachType(WriteView view)
     {
-        var before = GC.GetAllocatedBytesForCurrentThread();
         using (var hash = view.Hash("h"u8))
         using (var set = view.SortedSet("z"u8))
         using (var list = view.List("l"u8))
@@ -101,8 +100,6 @@ public sealed class CommandSinkTests : IDisposable
             _ = list.Pop(isFront: false);
             stream.Add(stream.LastId.Next, [2, 1, (byte)'f', 1, (byte)'v']);
         }
-
-        return GC.GetAllocatedBytesForCurrentThread() - before;
     }
 
     /// <summary>It has no type byte, so the other tests of this process cannot meet it.</summary>

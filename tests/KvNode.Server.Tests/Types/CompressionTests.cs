@@ -177,13 +177,11 @@ public sealed class CompressionTests
         Load(node, 30_000, Level);
         using var view = node.Store.OpenView();
         var target = new byte[30_000];
-        Assert.Equal(0, Enumerable.Range(0, 5).Min(offset =>
+        Assert.Equal(0, Allocations.WhenWarm(() =>
         {
-            var before = GC.GetAllocatedBytesForCurrentThread();
             _ = view.TryGet("k"u8, out var value, out _);
-            value.CopyTo(offset, target);
+            value.CopyTo(1, target);
             _ = value.At(9000);
-            return GC.GetAllocatedBytesForCurrentThread() - before;
         }));
     }
 

@@ -89,9 +89,9 @@ public sealed class LongStringTests
             "SETBIT k 4294967295 1", "SETBIT k 7 1", "COPY k copy", "BITOP OR or k copy", "BITOP XOR xor k copy", "EXPIRE k 1000", "RENAME k renamed", "MOVE xor 1",
             "BITFIELD or SET u8 #300000000 255", "APPEND or x", "BITCOUNT or", "BITPOS or 1 1", "STRLEN renamed", "GETRANGE copy -1 -1", "DELIF needle copy",
         ];
-        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        var allocated = Allocations.OfThread;
         var replies = string.Concat(lines.Select(line => node.Run(line))).Replace("\r\n", " ");
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, 32 << 20);
+        Assert.InRange(Allocations.OfThread - allocated, 0, 32 << 20);
         Assert.Equal(
             ":0 :0 :1 :536870912 :536870912 :1 +OK :1 *1 :0 -ERR string exceeds maximum allowed size (proto-max-bulk-len) :10 :2400000000 :536870912 $1 \u0001 :0 ", replies);
         _ = node.Run("FLUSHALL");

@@ -99,9 +99,9 @@ public sealed class WriteBufferMemoryTests
     {
         var buffer = new WriteBuffer();
         WriteAll(buffer, Keys(10_000), 1, new byte[64]);
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         var isFound = buffer.OpenCursor(1, table: 0).SeekAtOrAfter(default);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 10_000);
+        Assert.InRange(Allocations.OfThread - before, 0, 10_000);
         Assert.False(isFound);
         buffer.Pins.Retire();
     }
@@ -117,21 +117,21 @@ public sealed class WriteBufferMemoryTests
         ReadAll(buffer, keys);
 
         var found = 0;
-        Assert.Equal(0, Allocations.Least(() => found = ReadAll(buffer, keys)));
+        Assert.Equal(0, Allocations.WhenWarm(() => found = ReadAll(buffer, keys)));
         Assert.Equal(2 * keys.Length, found);
 
         // One and a half megabytes of versions: at most the list of chunks grows, once.
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         WriteAll(buffer, keys, 3, value);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 512);
+        Assert.InRange(Allocations.OfThread - before, 0, 512);
 
-        before = GC.GetAllocatedBytesForCurrentThread();
+        before = Allocations.OfThread;
         foreach (var key in keys)
         {
             buffer.Delete(4, key);
         }
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 512);
+        Assert.InRange(Allocations.OfThread - before, 0, 512);
         buffer.Pins.Retire();
     }
 
@@ -144,9 +144,9 @@ public sealed class WriteBufferMemoryTests
         WriteAll(buffer, keys.AsSpan(0, Warm), 1, default);
 
         // Only lists of chunks, of runs and of mappings grow.
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         WriteAll(buffer, keys.AsSpan(Warm), 2, default);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, (keys.Length - Warm) / 10);
+        Assert.InRange(Allocations.OfThread - before, 0, (keys.Length - Warm) / 10);
         buffer.Pins.Retire();
     }
 

@@ -16,14 +16,14 @@ public sealed class ChangeBacklogTests : IDisposable
     public void KeysComeBackInOrderAndOnlyOneBlockStaysInMemory()
     {
         var keys = Enumerable.Range(0, 3000).Select(static i => i % 10 == 0 ? new byte[Layout.TableKeyBytesMax] : i % 10 == 1 ? [] : Key(i)).ToArray();
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Testing.Allocations.OfThread;
         using var changes = new ChangedKeys(_directory.Path) { Flush = 1 };
         foreach (var (i, key) in keys.Index())
         {
             changes.Add((byte)i, key, valueBytes: i);
         }
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 1 << 20);
+        Assert.InRange(Testing.Allocations.OfThread - before, 0, 1 << 20);
         Assert.Empty(Directory.GetFiles(_directory.Path));
         var (count, bytes) = (0, 0L);
         foreach (var block in changes.ReadBlocks())

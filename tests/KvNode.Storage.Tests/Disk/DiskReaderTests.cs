@@ -193,7 +193,7 @@ public sealed class DiskReaderTests
         Commit(disk, longKey, "\0v"u8, 2);
         _ = Read(disk, longKey, 3);
         var found = 0;
-        Assert.Equal(0, Allocations.Least(() => found = Read(disk, longKey, 1000)));
+        Assert.Equal(0, Allocations.WhenWarm(() => found = Read(disk, longKey, 1000)));
         Assert.Equal(4000, found);
     }
 

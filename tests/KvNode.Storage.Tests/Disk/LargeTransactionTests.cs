@@ -119,7 +119,7 @@ public sealed partial class LargeTransactionTests
         }
 
         using var writer = disk.BeginWrite();
-        var (before, managedBefore, steps) = (AllocatedBytes(), GC.GetAllocatedBytesForCurrentThread(), new List<long>());
+        var (before, managedBefore, steps) = (AllocatedBytes(), Testing.Allocations.OfThread, new List<long>());
         writer.Urgency = () =>
         {
             steps.Add(AllocatedBytes() - before);
@@ -129,7 +129,7 @@ public sealed partial class LargeTransactionTests
         // The second change moves values that this transaction has written.
         writer.Put([0], [0]);
         Assert.True(writer.Delete([0]));
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - managedBefore, 0, ValueBytes / 2);
+        Assert.InRange(Testing.Allocations.OfThread - managedBefore, 0, ValueBytes / 2);
         Assert.Equal(16, steps.Count);
         Assert.InRange(steps.Max(), long.MinValue, 2 * ValueBytes);
         writer.Commit();

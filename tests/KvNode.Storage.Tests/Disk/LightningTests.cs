@@ -100,7 +100,7 @@ public sealed class LightningTests : IDisposable
         var (before, isRight) = (0L, true);
         for (var i = 0; i < 100; i++)
         {
-            before = i == 1 ? GC.GetAllocatedBytesForCurrentThread() : before;
+            before = i == 1 ? Testing.Allocations.OfThread : before;
             BinaryPrimitives.WriteInt32BigEndian(key, i);
             isRight &= cursor.Put(key, "he"u8, "ad"u8) == MDBResultCode.Success && cursor.SeekExact(key) && cursor.Value.SequenceEqual("head"u8);
             isRight &= cursor.MoveFirst() && cursor.MoveLast() && !cursor.MoveNext() && cursor.SeekAtOrAfter(key) && cursor.Delete() == MDBResultCode.Success;
@@ -110,7 +110,7 @@ public sealed class LightningTests : IDisposable
             isRight &= reader.Number == 0 && reader.Statistics(reader.MainDatabase).Entries == 0;
         }
 
-        Assert.Equal(before, GC.GetAllocatedBytesForCurrentThread());
+        Assert.Equal(before, Testing.Allocations.OfThread);
         Assert.True(isRight);
     }
 

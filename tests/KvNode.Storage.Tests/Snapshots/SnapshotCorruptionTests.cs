@@ -147,14 +147,14 @@ public sealed class SnapshotCorruptionTests
         BinaryPrimitives.WriteUInt32LittleEndian(head.AsSpan(16), 256 << 20);
         var bomb = Compress([.. Content(1, head)[..^13], .. new byte[64 << 20]]);
         Assert.InRange(bomb.Length, 1, 1 << 20);
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         using (var reader = new SnapshotReader(new MemoryStream(bomb), TestLayouts.All))
         {
             Assert.True(reader.MoveNext());
             Assert.Contains("truncated", Assert.Throws<SnapshotFormatException>(() => reader.MoveNext()).Message);
         }
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 2 << 20);
+        Assert.InRange(Allocations.OfThread - before, 0, 2 << 20);
     }
 
     [Fact]
@@ -204,7 +204,7 @@ public sealed class SnapshotCorruptionTests
     /// way.</summary>
     private static void CheckDamaged(byte[] damaged, byte[] content, string context)
     {
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Allocations.OfThread;
         try
         {
             var (header, records) = Read(damaged);
@@ -217,7 +217,7 @@ public sealed class SnapshotCorruptionTests
             // As it should be.
         }
 
-        var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        var allocated = Allocations.OfThread - before;
         Assert.True(allocated < (1 << 20) + (64 * damaged.Length), $"{context}: {allocated} bytes allocated");
     }
 

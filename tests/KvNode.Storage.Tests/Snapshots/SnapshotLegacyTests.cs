@@ -167,7 +167,7 @@ public sealed class SnapshotLegacyTests
             var inner = random.Next(2) == 0;
             var damagedContent = inner ? Mutation.Of(random, content) : content;
             var damaged = inner ? LegacySnapshotFile.GzipOf(damagedContent) : Mutation.Of(random, file);
-            var before = GC.GetAllocatedBytesForCurrentThread();
+            var before = Allocations.OfThread;
             try
             {
                 var records = Read(damaged);
@@ -181,7 +181,7 @@ public sealed class SnapshotLegacyTests
                 // As it should be.
             }
 
-            var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+            var allocated = Allocations.OfThread - before;
             Assert.True(
                 allocated < (1 << 20) + (64 * damaged.Length),
                 $"round {round}: {allocated} bytes allocated");

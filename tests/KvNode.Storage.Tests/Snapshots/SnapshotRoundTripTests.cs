@@ -102,7 +102,7 @@ public sealed class SnapshotRoundTripTests
     public void MemoryStaysConstantForTheLargestValue()
     {
         using var source = new HugeValueSource(StoreLimits.ValueBytesMax);
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var before = Testing.Allocations.OfThread;
         using var stream = new SnapshotStream(HeaderFor(1), source);
         using var reader = new SnapshotReader(new SnapshotStreamAsStream(stream), TestLayouts.All);
         Assert.True(reader.MoveNext());
@@ -117,7 +117,7 @@ public sealed class SnapshotRoundTripTests
 
         Assert.False(reader.MoveNext());
         Assert.Equal(StoreLimits.ValueBytesMax, total);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 8 << 20);
+        Assert.InRange(Testing.Allocations.OfThread - before, 0, 8 << 20);
     }
 
     [Fact]
@@ -125,16 +125,13 @@ public sealed class SnapshotRoundTripTests
     {
         var records = Enumerable.Range(0, 20_000)
             .Select(i => new SnapshotRecord(Encoding.ASCII.GetBytes($"key:{i:D8}"), new byte[100])).ToList();
-
-        // The first round fills the shared pool of buffers, and other tests may empty it again.
-        Assert.InRange(Enumerable.Range(0, 5).Min(_ => AllocatedInRoundTrip(records)), 0, 2 << 20);
+        var (file, piece) = (new MemoryStream(1 << 22), new byte[65_536]);
+        Assert.InRange(Testing.Allocations.WhenWarm(() => WriteAndRead(records, file, piece)), 0, 2 << 20);
     }
 
-    private static long AllocatedInRoundTrip(List<SnapshotRecord> records)
+    private static void WriteAndRead(List<SnapshotRecord> records, MemoryStream file, byte[] piece)
     {
-        var file = new MemoryStream(1 << 22);
-        var piece = new byte[65_536];
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        file.SetLength(0);
         using (var stream = new SnapshotStream(HeaderFor(records.Count), new ListSource(records)))
         {
             int count;
@@ -152,8 +149,6 @@ public sealed class SnapshotRoundTripTests
                 _ = reader.ReadValue(piece);
             }
         }
-
-        return GC.GetAllocatedBytesForCurrentThread() - before;
     }
 
     [Fact]

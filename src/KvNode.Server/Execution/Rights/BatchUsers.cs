@@ -52,7 +52,7 @@ internal sealed class BatchUsers
 
     public int TrailerBytesMax => _listBytes + RevisionBytes + LengthBytes;
 
-    private static LoggedUser First => new(User.DefaultName, LoginState.Confirmed);
+    public static LoggedUser First => new(User.DefaultName, LoginState.Confirmed);
 
     /// <summary>The length of the trailer at the end of these bytes; -1 if there is none.</summary>
     public static int MeasureTrailer(ReadOnlySpan<byte> body) =>
@@ -73,23 +73,33 @@ internal sealed class BatchUsers
 
     /// <summary>The user of each command of a payload that <see cref="EntryHeader.HasUsers"/>.</summary>
     /// <exception cref="InvalidDataException">The trailer is malformed.</exception>
-    public static LoggedUser[] Read(ReadOnlySpan<byte> payload, EntryHeader header) => Decode(ChangesOf(payload, header), header);
-
-    /// <summary>The same from the result of <see cref="ChangesOf"/>.</summary>
-    public static LoggedUser[] Decode(ReadOnlySpan<byte> changes, EntryHeader header)
+    public static LoggedUser[] Read(ReadOnlySpan<byte> payload, EntryHeader header)
     {
+        Check(payload, header);
+        var changes = ChangesOf(payload, header);
         var users = new LoggedUser[header.Count];
-        var (user, from) = (First, 0);
-        for (var rest = changes; !rest.IsEmpty;)
+        var user = First;
+        for (var command = 0; command < users.Length; command++)
         {
-            var change = Take(ref rest, from, header, out var command);
-            users.AsSpan(from..command).Fill(user);
-            user = new LoggedUser(Encoding.Latin1.GetString(change[ChangeBytes..]), (LoginState)change[3]);
-            from = command;
+            changes = changes[Follow(changes, header, command, ref user)..];
+            users[command] = user;
         }
 
-        users.AsSpan(from).Fill(user);
         return users;
+    }
+
+    /// <summary>Applies those of the <see cref="ChangesOf"/> a payload that come up to a command.</summary>
+    /// <returns>Their bytes.</returns>
+    public static int Follow(ReadOnlySpan<byte> changes, EntryHeader header, int command, ref LoggedUser user)
+    {
+        var bytes = 0;
+        while (!changes.IsEmpty && Take(ref changes, from: 0, header, out var first) is var change && first <= command)
+        {
+            user = new LoggedUser(Encoding.Latin1.GetString(change[ChangeBytes..]), (LoginState)change[3]);
+            bytes += change.Length;
+        }
+
+        return bytes;
     }
 
     /// <summary>The trailer for some commands of a payload that <see cref="EntryHeader.HasUsers"/>.</summary>

@@ -13,7 +13,7 @@ public sealed class AllocationTests
         var payload = new byte[100];
         Round(leader.Core, payload, 5000);
         var entries = 5001ul;
-        var allocated = Allocations.Least(() =>
+        var allocated = Allocations.WhenWarm(() =>
         {
             Round(leader.Core, payload, 5000);
             entries += 5000;
@@ -29,7 +29,7 @@ public sealed class AllocationTests
         var entries = new LogEntry[2];
         Follow(node, entries, 5000);
         var last = 10_000ul;
-        var allocated = Allocations.Least(() =>
+        var allocated = Allocations.WhenWarm(() =>
         {
             Follow(node, entries, 5000);
             last += 10_000;
