@@ -104,6 +104,9 @@ internal static class TransferLimits
     /// <summary>If an entry changes more, the replicas get a new copy.</summary>
     public const int ReplicaEntryBytesMax = 768 * MiB;
 
+    /// <summary>Longer changes of one entry leave the heap, and reach their readers in pieces of about this size. The pool of long buffers keeps such a piece.</summary>
+    public const int ChangesPieceBytes = 3 * MiB;
+
     /// <summary>Copies for replicas that a node makes at one time. Further replicas wait.</summary>
     public const int ReplicaCopiesMax = 4;
 
@@ -118,6 +121,9 @@ internal static class TransferLimits
 
     /// <summary>Expired keys that a node notes for replicas, before further ones wait in the store.</summary>
     public const int ReplicaExpiredKeysMax = 100_000;
+
+    /// <summary>The same for the bytes of their names.</summary>
+    public static long ReplicaExpiredBytesMax => (64L * MiB) >> ProtocolLimits.Halvings;
 
     /// <summary>The longest address that a replica may give itself.</summary>
     public const int ReplicaHostBytesMax = 255;

@@ -154,7 +154,7 @@ internal static class ScanCommands
     {
         var pattern = cx.Args[1];
         MassDeletion.Announce(ref cx, "PDEL", hasPattern: true);
-        if (!FitsBudgetOfUser(cx) || ShardDeletion.TryRun(cx.Db, pattern, cx.Reply))
+        if (!FitsBudgetOfUser(cx) || ShardDeletion.TryRun(cx.Db, cx.Channels.Events, pattern, cx.Reply))
         {
             return;
         }

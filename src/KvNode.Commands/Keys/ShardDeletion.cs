@@ -1,3 +1,4 @@
+using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -8,7 +9,7 @@ namespace KvNode.Commands.Keys;
 internal static class ShardDeletion
 {
     /// <returns>False when no hidden key matches. Nothing was done then.</returns>
-    public static bool TryRun(WriteView view, ReadOnlySpan<byte> pattern, RespWriter reply, long bytesMax = CommandLimits.SingleDeletionBytesMax)
+    public static bool TryRun(WriteView view, KeyEvents events, ReadOnlySpan<byte> pattern, RespWriter reply, long bytesMax = CommandLimits.SingleDeletionBytesMax)
     {
         if (!HiddenKeys.MayBeIn(view))
         {
@@ -29,6 +30,8 @@ internal static class ShardDeletion
             while (keys.MoveNext())
             {
                 deleted += matcher.Matches(keys.Key) && !view.Hides(keys.Key) && view.Remove(keys.Key) ? 1 : 0;
+                using var paused = view.Meter.Pause();
+                events.PublishRemovals();
             }
 
             reply.Integer(deleted);

@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using KvNode.Native;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Projections;
@@ -6,34 +6,33 @@ namespace KvNode.Commands.Projections;
 /// <summary>The keys that the store has named before it wrote them, in order, each with a note. Apply thread.</summary>
 /// <remarks>The owner looks later at what has become of them. So its records follow from the state, whatever the command was.</remarks>
 internal sealed class ChangedKeys<TNote> : IEqualityComparer<int>
-    where TNote : struct
+    where TNote : unmanaged
 {
     // The memory of a larger write is given back.
     private const int KeptKeys = 256;
-    private const int KeptBytes = 64 * 1024;
 
-    private readonly List<byte> _bytes = [];
-    private readonly List<(int Database, int At, int Length, TNote Note)> _keys = [];
+    private readonly SpillingList<byte> _bytes = new();
+    private readonly SpillingList<(long At, int Length, int Database, TNote Note)> _keys = new();
     private readonly HashSet<int>? _distinct;
 
     /// <param name="isDistinct">False: a key is listed again if another one was named in between.</param>
     public ChangedKeys(bool isDistinct = false) => _distinct = isDistinct ? new HashSet<int>(this) : null;
 
-    public int Count => _keys.Count;
+    public int Count => checked((int)_keys.Count);
 
-    public ReadOnlySpan<byte> this[int index] => CollectionsMarshal.AsSpan(_bytes).Slice(_keys[index].At, _keys[index].Length);
+    public ReadOnlySpan<byte> this[int index] => _bytes.Slice(_keys[index].At, _keys[index].Length);
 
     public int DatabaseAt(int index) => _keys[index].Database;
 
-    public ref TNote NoteAt(int index) => ref CollectionsMarshal.AsSpan(_keys)[index].Note;
+    public ref TNote NoteAt(int index) => ref _keys[index].Note;
 
     /// <param name="index">Of the key, whether it is new or not.</param>
     /// <returns>False when it is listed already.</returns>
     public bool TryAdd(int database, ReadOnlySpan<byte> key, out int index)
     {
         var added = Count;
-        _keys.Add((database, _bytes.Count, key.Length, default));
-        _bytes.AddRange(key);
+        _keys.Add((_bytes.Count, key.Length, database, default(TNote)));
+        _bytes.Add(key);
         index = added - 1;
         if (_distinct is null ? added == 0 || !Equals(index, added) : _distinct.Add(added) || !_distinct.TryGetValue(added, out index))
         {
@@ -41,21 +40,19 @@ internal sealed class ChangedKeys<TNote> : IEqualityComparer<int>
             return true;
         }
 
-        _keys.RemoveAt(added);
-        CollectionsMarshal.SetCount(_bytes, _bytes.Count - key.Length);
+        _keys.Truncate(added);
+        _bytes.Truncate(_bytes.Count - key.Length);
         return false;
     }
 
     public void Clear()
     {
-        var isLarge = Count > KeptKeys || _bytes.Count > KeptBytes;
+        var isLarge = Count > KeptKeys;
         _keys.Clear();
         _bytes.Clear();
         _distinct?.Clear();
         if (isLarge)
         {
-            _keys.TrimExcess();
-            _bytes.TrimExcess();
             _distinct?.TrimExcess();
         }
     }

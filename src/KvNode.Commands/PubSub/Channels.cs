@@ -67,6 +67,10 @@ internal sealed class Channels
     // The apply thread's: published by entries that clients cannot see yet.
     private readonly List<PublishedMessage> _applied = [];
 
+    // The topics of the lost events among them, and the bytes of the other events.
+    private readonly HashSet<Topic> _lostTopics = [];
+    private long _eventBytes;
+
     private volatile bool _hasUnreleased;
     private volatile int _count;
     private long _published;
@@ -109,7 +113,8 @@ internal sealed class Channels
     public long Publish(TopicKind kind, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message, bool isRelayed = false)
     {
         // A message is kept also without subscribers, because those of a member that has died may be on their way here.
-        var isKept = Kept is not null && !KeyEvents.IsEventChannel(channel);
+        var isEvent = KeyEvents.IsEventChannel(channel);
+        var isKept = Kept is not null && !isEvent;
         if (_count == 0 && !isKept)
         {
             return 0;
@@ -124,10 +129,10 @@ internal sealed class Channels
                 published.Write(channel, message);
             }
 
-            if (published is not null)
+            if (published is not null && (!isEvent || AdmitEvent(published)))
             {
                 published.Source = isKept ? (kind, Kept!.EntryIndex) : null;
-                published.IsRelayedEvent = isRelayed && KeyEvents.IsEventChannel(channel);
+                published.IsRelayedEvent = isRelayed && isEvent;
                 _applied.Add(published);
                 _hasUnreleased = true;
             }
@@ -222,6 +227,12 @@ internal sealed class Channels
     {
         foreach (var published in _applied[mark..])
         {
+            _eventBytes -= published.EventBytes;
+            if (published.IsLost)
+            {
+                _lostTopics.ExceptWith(published.Topics);
+            }
+
             published.Dispose();
         }
 
@@ -258,6 +269,8 @@ internal sealed class Channels
             _applied.Clear();
         }
 
+        _lostTopics.Clear();
+        _eventBytes = 0;
         _hasUnreleased = false;
     }
 
@@ -384,6 +397,24 @@ internal sealed class Channels
         {
             target.AddRange(topic.Subscriptions);
         }
+    }
+
+    /// <summary>A PDEL raises an event for each key, and no budget counts these. So an event beyond the dispatcher's bound is lost here already.
+    /// The first lost event of each topic stays, without its body, and the dispatcher cuts off that topic's subscribers.</summary>
+    /// <returns>False: the event is not needed for that.</returns>
+    private bool AdmitEvent(PublishedMessage published)
+    {
+        if (_eventBytes < CommandLimits.MessagesWaitingBytesMax)
+        {
+            published.EventBytes = published.Body.Length + CommandLimits.SubscriptionBytes;
+            _eventBytes += published.EventBytes;
+            return true;
+        }
+
+        published.Lose();
+        var known = _lostTopics.Count;
+        _lostTopics.UnionWith(published.Topics);
+        return _lostTopics.Count > known;
     }
 
     // Under the lock.

@@ -26,6 +26,9 @@ internal sealed class PublishedMessage(long number) : IDisposable
     /// <summary>Another shard has passed it on, and its channel is one of keyspace events.</summary>
     public bool IsRelayedEvent { get; set; }
 
+    /// <summary>The memory that it takes of the bound for keyspace events; 0: it is no event.</summary>
+    public int EventBytes { get; set; }
+
     /// <summary>Too much waits: its subscribers are cut off, so that they know that they have missed something.</summary>
     public bool IsLost { get; private set; }
 

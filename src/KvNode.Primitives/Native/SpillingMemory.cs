@@ -37,26 +37,24 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
     /// <inheritdoc cref="SpareMemory.Take" path="/param[@name='isCleared']"/>
     public byte* Map(long bytes, bool isCleared = true)
     {
-        var memory = _ownBytes + bytes > spill?.FromBytes ? TrySpill(bytes) : null;
-        var isOwn = memory is null;
+        var memory = _ownBytes + bytes > spill?.FromBytes ? TryMapFile(bytes) : null;
         try
         {
-            if (isOwn)
+            if (memory is null)
             {
                 _ownBytes += bytes;
                 memory = spill?.Spares is { } spares ? spares.Take(bytes, isCleared) : Libc.MapMemory((nuint)bytes);
+                _mappings.Add(((nint)memory, bytes, IsOwn: true));
             }
         }
         catch (InsufficientMemoryException)
         {
-            isOwn = false;
-            if ((memory = TrySpill(bytes)) is null)
+            if ((memory = TryMapFile(bytes)) is null)
             {
                 throw;
             }
         }
 
-        _mappings.Add(((nint)memory, bytes, isOwn));
         return memory;
     }
 
@@ -103,7 +101,8 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
         _mappings.Clear();
     }
 
-    private byte* TrySpill(long bytes)
+    /// <returns>Null: the disk has no room, or there is no file.</returns>
+    internal byte* TryMapFile(long bytes)
     {
         try
         {
@@ -122,8 +121,13 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
             while (error == EINTR);
 
             var memory = error == 0 ? Libc.TryMap((nuint)bytes, MAP_SHARED, file.Number, _spilledBytes) : null;
-            var pages = memory is null ? 0 : (bytes + Environment.SystemPageSize - 1) / Environment.SystemPageSize;
-            Volatile.Write(ref _spilledBytes, _spilledBytes + (pages * Environment.SystemPageSize));
+            if (memory is not null)
+            {
+                var pages = (bytes + Environment.SystemPageSize - 1) / Environment.SystemPageSize;
+                Volatile.Write(ref _spilledBytes, _spilledBytes + (pages * Environment.SystemPageSize));
+                _mappings.Add(((nint)memory, bytes, IsOwn: false));
+            }
+
             return memory;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -39,8 +39,9 @@ public sealed class NodeScope
     /// <summary>The bounds of queues and pools are halved so often. This and the next two are set before the node starts.</summary>
     public int Halvings { get; set; }
 
-    /// <summary>For a compressed string of a payload, which can be 88 times as long as the payload.</summary>
-    public (string Directory, long FromBytes)? TextSpill { get; set; }
+    /// <summary>For data that can be far longer than the write that causes it: a decompressed string, or the names of the keys that a pattern removes.
+    /// It moves into a file from <c>FromBytes</c> on. On a full disk the node affords <c>MemoryBytesMax</c>.</summary>
+    public (string Directory, long FromBytes, long MemoryBytesMax)? Spill { get; set; }
 
     /// <summary><see cref="LargeArrays"/> of so many bytes are made between two collections; 0: memory is ample.</summary>
     public long GarbageBytesMax { get; set; }

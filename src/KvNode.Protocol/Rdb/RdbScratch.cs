@@ -15,7 +15,7 @@ internal sealed class RdbScratch : IDisposable
     /// <summary>Makes room for a text. The text before it is gone.</summary>
     public unsafe Span<byte> Take(int length)
     {
-        if (NodeScope.Current.TextSpill is { } spill && length > spill.FromBytes)
+        if (NodeScope.Current.Spill is { } spill && length > spill.FromBytes)
         {
             Dispose();
             _long = new SpillingMemory(new MemorySpill(spill.Directory, spill.FromBytes));

@@ -21,7 +21,7 @@ internal sealed record NodeStart(NodeOptions Options, TransportSecurity Security
         Invariant.Check(options.IsGuest == scope.IsGuest, "a guest runs in a scope of its own");
         scope.Halvings = options.Memory.Halvings;
         scope.GarbageBytesMax = options.Memory.GarbageBytesMax;
-        scope.TextSpill = (options.DataDirectory, options.Memory.SpillFromBytes);
+        scope.Spill = (options.DataDirectory, options.Memory.SpillFromBytes, (long)options.Memory.WriteMiB << 20);
 
         // First: a file that is missing is a wrong setting, and nothing has been touched yet.
         var security = options.Security.Load();

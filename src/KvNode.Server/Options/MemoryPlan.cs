@@ -57,7 +57,7 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>One client's unread command, and its reply unless that leaves in pieces, if no flag says more. Each is in memory about twice on its way.</summary>
     public int BufferBytesMax => (int)Math.Min((WriteMiB + 1L) * MiB, int.MaxValue);
 
-    /// <summary>Of a write's records, and of a text that it decompresses, so much stays in memory. The rest goes into a file.</summary>
+    /// <summary>Of a write's records, of its effects, and of a text that it decompresses, so much stays in memory. The rest goes into a file.</summary>
     public long SpillFromBytes => WriteMiB * MiB / 4;
 
     /// <summary>An LRU or LFU policy may take so much for the uses of keys.</summary>

@@ -2,14 +2,17 @@ using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using KvNode.Commands.Table.Shards;
+using KvNode.Native;
 using KvNode.Raft.Snapshots;
 using KvNode.Transfer;
 using KvNode.Transfer.ReplicaOf;
+using KvNode.Transfer.Replicas;
 
 namespace KvNode.Shards.Copy;
 
 /// <summary>The changes of some slots that wait for the copy, batch by batch.</summary>
-/// <remarks>The apply thread adds them to memory, and never waits. The copy's thread takes them, and moves them to a spool while it cannot.</remarks>
+/// <remarks>The apply thread adds them to memory, and never waits. The copy's thread takes them, and moves them to a spool while it cannot.
+/// A long batch waits in a file, and is taken as several with the same index.</remarks>
 /// <param name="changed">Called when there is more, and when the queue has failed.</param>
 internal sealed class ChangeQueue(SlotSet slots, string directory, Action changed, long bytesMax) : IDisposable
 {
@@ -17,7 +20,10 @@ internal sealed class ChangeQueue(SlotSet slots, string directory, Action change
     private const int HeaderBytes = sizeof(ulong) + sizeof(int);
 
     private readonly Lock _lock = new();
-    private readonly Queue<Batch> _newest = new();
+    private readonly Queue<(ulong Index, SpillingList<byte> Changes)> _newest = new();
+
+    // Of the first of them.
+    private int _takenBytes;
     private long _memoryBytes;
     private long _bytes;
     private volatile string? _problem;
@@ -48,14 +54,24 @@ internal sealed class ChangeQueue(SlotSet slots, string directory, Action change
             return;
         }
 
-        var batch = new Batch(index, changes.ToArray());
+        var kept = new SpillingList<byte>();
+        if (!kept.TryAdd(changes))
+        {
+            Fail("the disk has no room for the changes that wait");
+            return;
+        }
+
         lock (_lock)
         {
             if (IsOpen)
             {
-                _newest.Enqueue(batch);
-                _memoryBytes += changes.Length;
+                _newest.Enqueue((index, kept));
+                _memoryBytes += kept.IsInFile ? 0 : changes.Length;
                 _ = Interlocked.Add(ref _bytes, changes.Length);
+            }
+            else
+            {
+                kept.Clear();
             }
         }
 
@@ -73,7 +89,7 @@ internal sealed class ChangeQueue(SlotSet slots, string directory, Action change
             }
 
             _problem = reason;
-            _newest.Clear();
+            DropNewest();
         }
 
         changed();
@@ -83,7 +99,7 @@ internal sealed class ChangeQueue(SlotSet slots, string directory, Action change
     /// <exception cref="IOException">The spool could not be read.</exception>
     public bool TryTake(ulong indexMax, [NotNullWhen(true)] out byte[]? changes)
     {
-        _oldest ??= _spool is { Waiting: > 0 } ? ReadSpool(_spool) : TakeFromMemory(bytesLeft: 0);
+        _oldest ??= _spool is { Waiting: > 0 } ? ReadSpool(_spool) : TakeFromMemory(bytesMin: 0);
         changes = _oldest?.Index <= indexMax ? _oldest.Value.Changes : null;
         if (changes is not null)
         {
@@ -119,7 +135,7 @@ internal sealed class ChangeQueue(SlotSet slots, string directory, Action change
         lock (_lock)
         {
             _isDisposed = true;
-            _newest.Clear();
+            DropNewest();
         }
 
         _oldest = null;
@@ -143,18 +159,35 @@ internal sealed class ChangeQueue(SlotSet slots, string directory, Action change
         }
     }
 
-    /// <returns>Null when memory holds no more than so many bytes.</returns>
-    private Batch? TakeFromMemory(long bytesLeft)
+    // Under the lock.
+    private void DropNewest()
+    {
+        while (_newest.TryDequeue(out var batch))
+        {
+            batch.Changes.Clear();
+        }
+    }
+
+    /// <returns>Null when memory holds fewer bytes.</returns>
+    private Batch? TakeFromMemory(long bytesMin)
     {
         lock (_lock)
         {
-            if (_memoryBytes <= bytesLeft || !_newest.TryDequeue(out var batch))
+            if (_memoryBytes < bytesMin || !_newest.TryPeek(out var batch))
             {
                 return null;
             }
 
-            _memoryBytes -= batch.Changes.Length;
-            return batch;
+            var piece = ChangeWriter.FirstPiece(batch.Changes.Slice(_takenBytes, (int)batch.Changes.Count - _takenBytes)).ToArray();
+            _memoryBytes -= batch.Changes.IsInFile ? 0 : piece.Length;
+            _takenBytes += piece.Length;
+            if (_takenBytes == batch.Changes.Count)
+            {
+                _newest.Dequeue().Changes.Clear();
+                _takenBytes = 0;
+            }
+
+            return new Batch(batch.Index, piece);
         }
     }
 

@@ -78,7 +78,7 @@ internal sealed class SlotFilter : IChangeFilter, ICommandWatcher, IItemWatcher,
         }
 
         _changes.Close();
-        if (_changes.IsBroken)
+        if (_changes.IsBroken || _changes.HasDropped)
         {
             _queue.Fail("a few entries have changed more in these slots than a copy can hold");
         }

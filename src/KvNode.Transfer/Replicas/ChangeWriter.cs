@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Values;
+using KvNode.Native;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -8,13 +9,18 @@ namespace KvNode.Transfer.Replicas;
 
 /// <summary>Writes what happens to keys as commands that every Redis knows.</summary>
 /// <remarks>Before the first command and after <see cref="End"/> the reader speaks of database 0. Commands that add to the same
-/// collection become one. One thread at a time.</remarks>
+/// collection become one. One thread at a time.
+/// <para>A PDEL becomes a DEL of each name, so the commands may be larger than the node's memory. Long ones therefore move to a list that spills to a file.
+/// If the disk is full too, the writer only counts them. Their bytes and their length never depend on where they are.</para></remarks>
 internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
 {
     private const int WordsMax = 1024;
     private const int MergedBytesMax = 16 * 1024;
 
+    // The commands are in this order: in the list, dropped, in the writer.
+    private readonly SpillingList<byte> _earlier = new();
     private readonly RespWriter _written = new() { BytesMax = int.MaxValue };
+    private int _droppedBytes;
 
     // Each SWAPDB that is written, and its position.
     private readonly Stack<(int At, int First, int Second)> _swaps = new();
@@ -61,14 +67,40 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     /// <summary>A command that <see cref="ReplicaTransaction.IsOfModule"/> was written since <see cref="Reset"/>, and may have been taken back.</summary>
     public bool HasModuleCommand { get; private set; }
 
-    public bool IsEmpty => _written.Length == 0;
+    /// <summary>This node had no room for some commands. <see cref="Length"/> counts them, and <see cref="Written"/> lacks them.</summary>
+    public bool HasDropped => _droppedBytes > 0;
 
-    public ReadOnlySpan<byte> Written => _written.Written;
+    public int Length => MovedBytes + _written.Length;
 
-    public void Dispose() => _written.Dispose();
+    public bool IsEmpty => Length == 0;
+
+    /// <summary>The commands, after <see cref="Close"/> or <see cref="End"/>.</summary>
+    public ReadOnlySpan<byte> Written => MovedBytes == 0 ? _written.Written : _earlier.Slice(0, (int)_earlier.Count);
+
+    private int MovedBytes => (int)_earlier.Count + _droppedBytes;
+
+    /// <summary>The first whole commands, of about <see cref="TransferLimits.ChangesPieceBytes"/>. A reader copies no more than that at once.</summary>
+    public static ReadOnlySpan<byte> FirstPiece(ReadOnlySpan<byte> commands)
+    {
+        var length = commands.Length <= TransferLimits.ChangesPieceBytes ? commands.Length : 0;
+        while (length < Math.Min(commands.Length, TransferLimits.ChangesPieceBytes))
+        {
+            length += ReplyReader.LengthOfFirst(commands[length..]);
+        }
+
+        return commands[..length];
+    }
+
+    public void Dispose()
+    {
+        _earlier.Clear();
+        _written.Dispose();
+    }
 
     public void Reset()
     {
+        _earlier.Clear();
+        _droppedBytes = 0;
         _written.Reset();
         _swaps.Clear();
         HasModuleCommand = false;
@@ -84,10 +116,20 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
             _openWords = 0;
         }
 
-        _firstEnd = _firstEnd == 0 ? _written.Length : _firstEnd;
+        _firstEnd = _firstEnd == 0 ? Length : _firstEnd;
         if (Sent is not null && _written.Length >= CommandLimits.ReplyChunkBytes)
         {
             Sent(_written.Written);
+            _written.Reset();
+        }
+        else if (MovedBytes > 0 || Length > Math.Max(_firstEnd, TransferLimits.ChangesPieceBytes))
+        {
+            // A single long command, such as a SET, is not worth this copy.
+            if (HasDropped || !_earlier.TryAdd(_written.Written))
+            {
+                _droppedBytes += _written.Length;
+            }
+
             _written.Reset();
         }
     }
@@ -97,10 +139,11 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     public bool End()
     {
         Close();
-        var isSeveral = _written.Length > _firstEnd;
+        var isSeveral = Length > _firstEnd;
         if (!IsEmpty || Sent is not null)
         {
             Select(0);
+            Close();
         }
 
         return isSeveral;
@@ -109,7 +152,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     public int Mark()
     {
         Close();
-        return _written.Length;
+        return Length;
     }
 
     public void UndoTo(int mark)
@@ -122,7 +165,9 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
                 Swapped?.Invoke(swap.First, swap.Second);
             }
 
-            _written.Truncate(mark);
+            _written.Truncate(Math.Max(0, mark - MovedBytes));
+            _droppedBytes = Math.Clamp(mark - (int)_earlier.Count, 0, _droppedBytes);
+            _earlier.Truncate(mark);
             (_database, _openWords) = (-1, 0);
             _firstEnd = mark == 0 ? 0 : _firstEnd;
         }
@@ -232,7 +277,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         if (HasRoom(0))
         {
             Times.Mix(first, second);
-            _swaps.Push((_written.Length, first, second));
+            _swaps.Push((Length, first, second));
             Swapped?.Invoke(first, second);
             _written.ArrayHeader(3);
             _written.Bulk("SWAPDB"u8);
@@ -338,7 +383,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     private bool HasRoom(long bytes)
     {
         // A full sync keeps nothing, and must have everything.
-        if (!IsBroken && Sent is null && _written.Length + bytes > TransferLimits.ReplicaEntryBytesMax)
+        if (!IsBroken && Sent is null && Length + bytes > TransferLimits.ReplicaEntryBytesMax)
         {
             Break();
         }

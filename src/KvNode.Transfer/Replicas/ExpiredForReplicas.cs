@@ -11,9 +11,10 @@ internal sealed class ExpiredForReplicas
     // By the database in which replicas have them.
     private readonly SortedList<int, HashSet<byte[]>> _keys = [];
     private volatile int _count;
+    private long _bytes;
 
     /// <summary>Further keys have to wait in the store.</summary>
-    public bool IsFull => _count >= TransferLimits.ReplicaExpiredKeysMax;
+    public bool IsFull => _count >= TransferLimits.ReplicaExpiredKeysMax || Volatile.Read(ref _bytes) >= TransferLimits.ReplicaExpiredBytesMax;
 
     public void Add(IReadOnlyList<ExpiredKey> keys)
     {
@@ -21,7 +22,11 @@ internal sealed class ExpiredForReplicas
         {
             for (var i = 0; i < keys.Count; i++)
             {
-                _count += KeysOf(keys[i].Database).Add(keys[i].Key) ? 1 : 0;
+                if (KeysOf(keys[i].Database).Add(keys[i].Key))
+                {
+                    _count++;
+                    _bytes += keys[i].Key.Length;
+                }
             }
         }
     }
@@ -30,7 +35,11 @@ internal sealed class ExpiredForReplicas
     {
         lock (_lock)
         {
-            _count -= _count > 0 && KeysOf(database).Remove(key.ToArray()) ? 1 : 0;
+            if (_count > 0 && KeysOf(database).Remove(key.ToArray()))
+            {
+                _count--;
+                _bytes -= key.Length;
+            }
         }
     }
 
@@ -49,6 +58,7 @@ internal sealed class ExpiredForReplicas
         {
             _keys.Clear();
             _count = 0;
+            _bytes = 0;
         }
     }
 

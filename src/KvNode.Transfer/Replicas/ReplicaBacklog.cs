@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace KvNode.Transfer.Replicas;
 
 /// <summary>The newest part of the stream for replicas, in memory. The apply thread writes it; each replica reads at its own pace.</summary>
@@ -44,6 +46,9 @@ internal sealed class ReplicaBacklog(uint history, long first)
         }
     }
 
+    /// <summary>The bytes that wait for <see cref="Release"/>. Apply thread, which alone changes them.</summary>
+    public long UnreleasedBytes => _written - _end;
+
     /// <summary>Adds bytes that replicas do not see before <see cref="Release"/>. Apply thread.</summary>
     public void Write(ReadOnlySpan<byte> bytes)
     {
@@ -54,10 +59,10 @@ internal sealed class ReplicaBacklog(uint history, long first)
                 var at = _written - _first;
                 if (at == (long)_chunks.Count * ChunkBytes)
                 {
-                    _chunks.Add(GC.AllocateUninitializedArray<byte>(ChunkBytes));
+                    _chunks.Add(ArrayPool<byte>.Shared.Rent(ChunkBytes));
                 }
 
-                var room = _chunks[^1].AsSpan((int)(at % ChunkBytes));
+                var room = _chunks[^1].AsSpan((int)(at % ChunkBytes)..ChunkBytes);
                 var count = Math.Min(room.Length, bytes.Length);
                 bytes[..count].CopyTo(room);
                 bytes = bytes[count..];
@@ -153,7 +158,7 @@ internal sealed class ReplicaBacklog(uint history, long first)
             }
 
             var at = cursor.Offset - _first;
-            var chunk = _chunks[(int)(at / ChunkBytes)].AsSpan((int)(at % ChunkBytes));
+            var chunk = _chunks[(int)(at / ChunkBytes)].AsSpan((int)(at % ChunkBytes)..ChunkBytes);
             var count = (int)Math.Min(Math.Min(chunk.Length, target.Length), _end - cursor.Offset);
             chunk[..count].CopyTo(target);
             cursor.Offset += count;
@@ -187,11 +192,13 @@ internal sealed class ReplicaBacklog(uint history, long first)
 
         keepFrom = Math.Max(keepFrom, _end - Math.Max(bytesMax, TransferLimits.ReplicaLagBytesMax));
         var chunks = (int)Math.Clamp((keepFrom - _first) / ChunkBytes, 0, _chunks.Count);
-        if (chunks > 0)
+        for (var i = 0; i < chunks; i++)
         {
-            _chunks.RemoveRange(0, chunks);
-            _first += (long)chunks * ChunkBytes;
+            ArrayPool<byte>.Shared.Return(_chunks[i]);
         }
+
+        _chunks.RemoveRange(0, chunks);
+        _first += (long)chunks * ChunkBytes;
     }
 }
 

@@ -214,7 +214,11 @@ internal sealed class ReplicaStream : IChangeSink
 
     private void WriteChanges(bool isTransaction)
     {
-        if (isTransaction)
+        if (_changes.HasDropped)
+        {
+            SkipChanges(isTransaction);
+        }
+        else if (isTransaction)
         {
             ReplicaTransaction.Write(_changes.Written, _changes.HasModuleCommand, _write);
         }
@@ -227,16 +231,48 @@ internal sealed class ReplicaStream : IChangeSink
         _isChanged = true;
     }
 
-    private void Write(ReadOnlySpan<byte> bytes)
+    /// <summary>This node had no room for the changes. Its offset grows as that of the others does, and only its own readers need a new copy.</summary>
+    private void SkipChanges(bool isTransaction)
     {
-        _backlog!.Write(bytes);
-        _position = _position with { Offset = _position.Offset + bytes.Length };
+        if (isTransaction && _changes.HasModuleCommand)
+        {
+            // The length of such a transaction depends on the commands that are gone.
+            throw new InsufficientMemoryException("neither memory nor the disk has room for the changes that replicas get");
+        }
+
+        _position = _position with { Offset = _position.Offset + _changes.Length + (isTransaction ? ReplicaTransaction.FrameBytes : 0) };
+        RenewBacklog();
+    }
+
+    /// <summary>Long changes are released piece by piece, so that the backlog never holds them whole, and the append-only files still get each byte.
+    /// The entry is committed, and its last piece, which has the EXEC, waits until clients can see it.</summary>
+    private void Write(ReadOnlySpan<byte> commands)
+    {
+        _position = _position with { Offset = _position.Offset + commands.Length };
+        while (!commands.IsEmpty)
+        {
+            if (_backlog!.UnreleasedBytes >= TransferLimits.ChangesPieceBytes)
+            {
+                // A copy that begins now has a view from before this batch, so the backlog keeps as much as for a slow replica.
+                _backlog.Release(Math.Max(BacklogBytesMax, TransferLimits.ReplicaLagBytesMax));
+                Taps.Notify();
+            }
+
+            var piece = ChangeWriter.FirstPiece(commands);
+            _backlog.Write(piece);
+            commands = commands[piece.Length..];
+        }
     }
 
     private void Begin()
     {
-        var before = _backlog;
         Expired.Clear();
+        RenewBacklog();
+    }
+
+    private void RenewBacklog()
+    {
+        var before = _backlog;
         _backlog = _position.IsOn ? new ReplicaBacklog(_position.History, _position.Offset) : null;
         _state.Sink = _position.IsOn ? this : null;
         before?.Close();

@@ -20,6 +20,9 @@ internal sealed class ReplicaTransaction
     // The stage of the last command that touches all keys.
     private int _floor;
 
+    /// <summary>The bytes that <see cref="Write"/> adds to commands of which none is a module's.</summary>
+    public static int FrameBytes => Multi.Length + Exec.Length;
+
     private static ReadOnlySpan<byte> Multi => "*1\r\n$5\r\nMULTI\r\n"u8;
 
     private static ReadOnlySpan<byte> Exec => "*1\r\n$4\r\nEXEC\r\n"u8;
@@ -61,6 +64,14 @@ internal sealed class ReplicaTransaction
         write(command.Written);
     }
 
+    private static void WriteDeletions(CommandArgs args, int first, int last, CopyPiece write)
+    {
+        for (var i = first; i <= last; i++)
+        {
+            write(CommandArgs.Encode("DEL"u8.ToArray(), args[i].ToArray()));
+        }
+    }
+
     private static ReplicaTransaction Stage(ReadOnlySpan<byte> commands)
     {
         var transaction = new ReplicaTransaction();
@@ -89,14 +100,23 @@ internal sealed class ReplicaTransaction
     {
         if (!args[0].SequenceEqual("DEL"u8))
         {
-            _commands.Add(new Staged(StageOf(args), database, bytes, DeletedKey: null));
+            _commands.Add(new Staged(StageOf(args), database, bytes, DeletedKeys: null));
             return;
         }
 
         // One DEL has the keys of several writes, and those that no module has touched belong in the first transaction.
-        foreach (var key in args.CopyFrom(1))
+        // Neighbors of one stage share a record, because a PDEL may have millions of keys.
+        for (var i = 1; i < args.Count; i++)
         {
-            _commands.Add(new Staged(StageOfCore(key), database, default, key));
+            var stage = StageOfCore(args[i].ToArray());
+            if (i > 1 && _commands[^1] is { DeletedKeys: var (first, _) } last && last.Stage == stage)
+            {
+                _commands[^1] = last with { DeletedKeys = (first, i) };
+            }
+            else
+            {
+                _commands.Add(new Staged(stage, database, bytes, (i, i)));
+            }
         }
     }
 
@@ -148,7 +168,8 @@ internal sealed class ReplicaTransaction
             stage = Math.Max(stage, TransactionFrom(_stageOfKey.GetValueOrDefault(key)));
         }
 
-        foreach (var key in stage == 0 ? [] : keys)
+        // No later command goes below the floor, so a key there needs no note.
+        foreach (var key in stage == _floor ? [] : keys)
         {
             _stageOfKey[key] = stage;
         }
@@ -172,7 +193,14 @@ internal sealed class ReplicaTransaction
                     WriteSelect(database, write);
                 }
 
-                write(command.DeletedKey is { } key ? CommandArgs.Encode("DEL"u8.ToArray(), key) : commands[command.Bytes]);
+                if (command.DeletedKeys is var (first, last))
+                {
+                    WriteDeletions(CommandReader.Parse(commands[command.Bytes]), first, last, write);
+                }
+                else
+                {
+                    write(commands[command.Bytes]);
+                }
             }
 
             if (database != 0)
@@ -184,6 +212,6 @@ internal sealed class ReplicaTransaction
         }
     }
 
-    /// <param name="DeletedKey">Not null: the command is a DEL of this key, and has no <paramref name="Bytes"/>.</param>
-    private readonly record struct Staged(int Stage, int Database, Range Bytes, byte[]? DeletedKey);
+    /// <param name="DeletedKeys">Not null: the command is a DEL, and each of these arguments becomes a DEL of its own.</param>
+    private readonly record struct Staged(int Stage, int Database, Range Bytes, (int First, int Last)? DeletedKeys);
 }

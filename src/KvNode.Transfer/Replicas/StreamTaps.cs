@@ -54,7 +54,7 @@ internal sealed class StreamTap(StreamTaps owner, ReplicaCursor cursor) : IDispo
     /// <summary>The bytes that have not been read. They are whole commands. -1: the stream has ended, or they are gone.</summary>
     public long WaitingBytes => HasEnded ? -1 : cursor.Backlog.CountBehind(cursor);
 
-    /// <summary>Runs on the apply thread after each batch of entries, before clients get their replies, and when the stream ends.</summary>
+    /// <summary>Runs on the apply thread after each batch of entries, before clients get their replies, between the pieces of long changes, and when the stream ends.</summary>
     public Action? Moved { get; set; }
 
     public bool HasEnded { get; set; }

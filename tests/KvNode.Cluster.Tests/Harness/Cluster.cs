@@ -47,6 +47,9 @@ internal sealed record ClusterOptions
     /// <summary>Each node in a network namespace of its own; null: on loopback, behind proxies.</summary>
     public NetworkNamespaces? Network { get; init; }
 
+    /// <inheritdoc cref="NodeOptions.Launcher"/>
+    public string[] Launcher { get; init; } = [];
+
     /// <summary>Size of each node's disk, a tmpfs of its own, as mount takes it; null: the disk of the tests. Needs root.</summary>
     public string? DiskSize { get; init; }
 

@@ -160,7 +160,7 @@ internal sealed class ClusterNode : IDisposable
                 // A single loop takes Raft's turns itself, so each cluster of three has both kinds of node.
                 Threads = Index % 3 == 2 ? 1 : 3,
                 Address = _options.Network?.AddressOf(Index) ?? IPAddress.Loopback,
-                Launcher = _options.Network?.LauncherOf(Index) ?? [],
+                Launcher = _options.Network?.LauncherOf(Index) ?? _options.Launcher,
             },
             _options.Network is null ? Ports.Free() : NetworkNamespaces.Port);
         IsPaused = false;

@@ -264,7 +264,7 @@ public sealed class ShardCheckTests : IDisposable
         keys.Write(view =>
         {
             TableWith(SlotState.Foreign).Save(view);
-            Assert.True(ShardDeletion.TryRun(view, "*"u8, reply, bytesMax: 100));
+            Assert.True(ShardDeletion.TryRun(view, new Commands.PubSub.Channels().Events, "*"u8, reply, bytesMax: 100));
         });
         Assert.Equal((1, 3), (reply.Errors, keys.Count));
     }

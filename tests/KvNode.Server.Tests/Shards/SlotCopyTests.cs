@@ -244,6 +244,28 @@ public sealed class SlotCopyTests : IDisposable
     }
 
     [Fact]
+    public async Task APatternThatSparesHiddenKeysPublishesEachRemovalAtOnce()
+    {
+        var (listener, channels) = (new Listener(), _target.Node.Executor.Channels);
+        _ = _target.Run("MSET a{in} 1 b{own} 1", "CONFIG SET notify-keyspace-events Eg");
+        _target.Hide(SlotSet.Of(ClusterSlots.Of("in"u8), ClusterSlots.Of("in"u8)));
+        Assert.True(new Subscriptions(channels, listener).TryAdd(TopicKind.Pattern, "*"u8));
+        Assert.Equal(":1\r\n", _target.Run("PDEL *"));
+        Assert.Empty(channels.Events.Changed);
+        Assert.EndsWith(":del\r\n$6\r\nb{own}\r\n", await listener.First.Task.WaitAsync(TimeSpan.FromMinutes(2), TestContext.Current.CancellationToken), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void ARemovalOfSeveralPiecesReachesTheTarget()
+    {
+        _ = _source.Run([.. Enumerable.Range(0, 400).Select(static i => $"SET k{i}{new string('n', 20_000)} v"), "SET stays 1"]);
+        CopyAll();
+        _ = _source.Run("SET before 1", "PDEL k*", "SET k1 again");
+        CopyAll();
+        AssertEqual();
+    }
+
+    [Fact]
     public void TheTargetsOwnDeletionsLeaveImportedKeysThatAreDueThere()
     {
         var slots = SlotSet.Of(ClusterSlots.Of("in"u8), ClusterSlots.Of("in"u8));

@@ -98,6 +98,17 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         _changed.Clear();
     }
 
+    /// <summary>The present command has removed the keys in <see cref="Changed"/>. It may remove millions, so their names do not wait for its end.</summary>
+    public void PublishRemovals()
+    {
+        foreach (var key in _changed)
+        {
+            Publish(KeyEventKinds.Generic, "del"u8, key.Database, key.Key);
+        }
+
+        _changed.Clear();
+    }
+
     /// <summary>The state's clock has moved: publishes which keys have expired.</summary>
     /// <returns>These keys, until the next call.</returns>
     public IReadOnlyList<ExpiredKey> TakeExpired(WriteView view)
