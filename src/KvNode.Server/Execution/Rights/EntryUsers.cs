@@ -3,7 +3,8 @@ using System.Buffers;
 namespace KvNode.Server.Execution;
 
 /// <summary>The users of the entry that is being applied. Few commands ask for theirs, so the trailer is decoded only then. Apply thread.</summary>
-/// <remarks>The slow log asks after each write that took a millisecond, which any write can on a busy machine. So the answer costs nothing for the entry's other commands.</remarks>
+/// <remarks>The slow log asks after each write that took a millisecond, which any write can on a busy machine.
+/// So the answer costs nothing for the entry's other commands.</remarks>
 internal sealed class EntryUsers
 {
     private readonly ArrayBufferWriter<byte> _changes = new();
