@@ -345,6 +345,9 @@ internal static class Limits
     /// <summary>Commands, and replies, between an HTTP connection and its session, before the one waits for the other.</summary>
     public const int HttpPipeBytesMax = 64 * KiB;
 
+    /// <summary>Tickets of the web UI's writes that a node has issued, and that are not used yet. A further one displaces the oldest.</summary>
+    public const int HttpTicketsMax = 4096;
+
     /// <summary>A body or a reply of HTTP is long beyond this.</summary>
     public const int HttpShortBytesMax = 1 * MiB;
 

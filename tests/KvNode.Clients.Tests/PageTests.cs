@@ -18,6 +18,20 @@ public sealed class PageTests
     public void APersonTypesCommandsIntoTheConsole() => Visit("page-console.js", "{}");
 
     [Fact]
+    public void EachQuestionStaysAsItWasAskedAndHasItsOwnAnswer() => Visit("page-questions.js", "{}", $"127.0.0.1:{Ports.Free()}");
+
+    [Fact]
+    public void NoWriteRunsTwiceWhenAProxyLosesItsReply()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var (port, otherPort) = (Ports.Free(), Ports.Free());
+        using var first = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}");
+        using var second = Join(first, directory.Sub("two"), voters: 2, "--http", $"127.0.0.1:{otherPort}");
+        Browse(port, "page-repeats.js", $"{port}", $"{otherPort}");
+    }
+
+    [Fact]
     public void NoOtherSiteCanSendCommandsOrFrameThePage() => Visit("page-sites.js", "{}", $"{Ports.Free()}");
 
     [Fact]

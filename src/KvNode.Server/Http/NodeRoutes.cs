@@ -6,6 +6,8 @@ namespace KvNode.Server.Http;
 /// <summary>The interface of <c>--http</c>.</summary>
 internal sealed class NodeRoutes(HttpGate gate, INodeControl node, WebdisRoutes webdis, WebSocketRoutes sockets)
 {
+    private readonly RequestTickets _tickets = new();
+
     public Task AnswerAsync(HttpContext context) => context.Request.Path.Value switch
     {
         // Without a login, as those who ask have none: an orchestrator, a load balancer.
@@ -41,9 +43,17 @@ internal sealed class NodeRoutes(HttpGate gate, INodeControl node, WebdisRoutes 
             return;
         }
 
-        if (await gate.AdmitAsync(context) is { } caller)
+        if (await gate.AdmitAsync(context) is not { } caller)
         {
-            await webdis.AnswerAsync(context, caller);
+            return;
         }
+
+        if (_tickets.Refusal(context) is { } reason)
+        {
+            await HttpGate.RefuseAsync(context.Response, StatusCodes.Status409Conflict, reason);
+            return;
+        }
+
+        await webdis.AnswerAsync(context, caller);
     }
 }

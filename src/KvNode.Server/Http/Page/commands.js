@@ -12,6 +12,13 @@ const ALL_SHARDS = { "KvNode-Shards": "all" };
 // Every other request names this shard, because a node with a balancer port would reach all of them by default.
 const THIS_SHARD = { "KvNode-Shards": "this" };
 
+// Each request that may write has this header, so that it runs at most once. See RequestTickets.cs.
+const TICKET = "KvNode-Ticket";
+const ONCE = { [TICKET]: "new" };
+
+// A balancer that picks one of 15 nodes at random misses the right one so often for one write in a thousand.
+const TICKET_ATTEMPTS_MAX = 100;
+
 const isDenied = reply => reply instanceof Error && (reply.message.startsWith("NOPERM") || reply.isForbidden === true);
 const forbiddenError = name => Object.assign(new Error(`${name} is not allowed over HTTP`), { isForbidden: true });
 const run = async (...commands) => decode(await runNamed(commands, {}));
@@ -55,8 +62,39 @@ async function runAllowed(commands, headers) {
     return replies;
 }
 
-const post = (path, body, options) =>
+const send = (path, body, options) =>
     fetch(location.origin + location.pathname + path, { method: "POST", body, ...options, headers: { ...THIS_SHARD, ...options.headers } });
+
+const post = (path, body, options) => (options.headers[TICKET] ? sendOnce : send)(path, body, options);
+
+// Only the node that has issued the ticket runs the request, so it is safe to send it until a balancer picks that node.
+// A refusal without "accepted" may be the answer to a repeat by the browser, and then it says nothing about the first copy.
+async function sendOnce(path, body, options) {
+    const grant = await send("permissions", '[["PING"]]', options);
+    if (!grant.ok) {
+        return grant;
+    }
+    await grant.text();
+    const headers = { ...options.headers, [TICKET]: grant.headers.get(TICKET) ?? "" };
+    for (let attempt = 1; ; attempt++) {
+        const response = await send(path, body, { ...options, headers });
+        const verdict = response.headers.get(TICKET);
+        if (response.ok || (verdict === "accepted" && response.status < 500)) {
+            return response;
+        }
+        const failure = await errorOf(response);
+        if (verdict !== "foreign" || attempt === TICKET_ATTEMPTS_MAX) {
+            throw verdict === "spent" ? new Error("the connection broke before it came") : failure;
+        }
+    }
+}
+
+const noReply = reason => new Error(`No reply: ${reason}. The command may have run.`);
+
+// Runs commands that change something, each at most once. A failure of the request leaves their outcome open.
+const write = (database, commands, headers) => runInDatabase(database, commands, { ...headers, ...ONCE }).catch(failure => {
+    throw noReply(failure.message);
+});
 
 async function errorOf(response) {
     const { error } = await response.json().catch(() => ({}));
@@ -88,7 +126,9 @@ async function postPipeline(commands, headers) {
 const runIn = (database, ...commands) => runAt({ ...place, database }, ...commands);
 
 // The same for a place that the person may have left by now.
-const runAt = (at, ...commands) => runInDatabase(at.database, commands, reachesAllShards(at) ? ALL_SHARDS : {});
+const runAt = (at, ...commands) => runInDatabase(at.database, commands, shardsOf(at));
+const writeAt = (at, ...commands) => write(at.database, commands, shardsOf(at));
+const shardsOf = at => reachesAllShards(at) ? ALL_SHARDS : {};
 
 // The page's pipelines run in the default database, which is "" here. In another one each command is a request in Webdis's form.
 function runInDatabase(database, commands, headers) {

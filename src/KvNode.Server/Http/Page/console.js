@@ -61,7 +61,7 @@ async function select(words, target, signal) {
         return new Error("ERR SELECT takes the number of a database");
     }
     const database = `${Number(words[1])}`;
-    const reply = await postPath(database, ["PING"], { signal, headers: reachesAllShards(target) ? ALL_SHARDS : {} });
+    const reply = await postPath(database, ["PING"], { signal, headers: shardsOf(target) });
     if (reply?.isOfSelect) {
         return reply;
     }
@@ -83,7 +83,7 @@ async function replyTo(words, upper, target, signal) {
     }
 
     // All shards together appear as one Redis, which has no CLUSTER.
-    const headers = reachesAllShards(target) && upper[0] !== "CLUSTER" ? ALL_SHARDS : {};
+    const headers = { ...ONCE, ...upper[0] === "CLUSTER" ? {} : shardsOf(target) };
     const reply = await postPath(target.database, [decode(words[0]), ...words.slice(1)], { signal, headers });
     if (reply instanceof Error && OF_ONE_SHARD.test(reply.message)) {
         return new Error(reply.message.replace(OF_ONE_SHARD, 'would cover one shard only. Choose "This shard" above'));
@@ -106,10 +106,8 @@ async function runLine(line, entry, target, text) {
     const request = new AbortController();
     const waiting = entry.appendChild(make("p", [soft("Waiting … "), make("button", "Stop waiting", { onclick: () => request.abort() })], { className: "waiting" }));
     showLastEntry();
-    const reply = await replyTo(words, upper, target, request.signal).catch(failure => {
-        const reason = request.signal.aborted ? "you stopped waiting" : failure.message;
-        return new Error(`No reply: ${reason}. The command may have run.`);
-    });
+    const reply = await replyTo(words, upper, target, request.signal)
+        .catch(failure => noReply(request.signal.aborted ? "you stopped waiting" : failure.message));
     waiting.remove();
 
     // The rest would run in a wrong database, or outside its transaction.

@@ -6,16 +6,17 @@ const inDatabase = database => database === "" ? "" : ` in database ${database}`
 
 // After another error than a refusal, such as a lost connection, the node may have run the command.
 const deletionProblem = (subject, failure) => make("p",
-    isDenied(failure) ? `You may not delete ${subject}: ${failure.message.replace(/^NOPERM /, "")}` : `The deletion is not confirmed: ${failure.message}`,
+    isDenied(failure) ? `You may not delete ${subject}: ${failure.message.replace(/^NOPERM /, "")}` : `The deletion is not confirmed. ${failure.message}`,
     { className: "bad", role: "alert" });
 
 const deleteButton = (panel, database, key) => make("button", "Delete", { className: "delete", onclick: () => deleteKey(panel, database, key) });
 
 async function deleteKey(panel, database, key) {
+    const at = { ...place, database };
     if (!await ask(`Delete the key ${shortName(key, 200)}${inDatabase(database)}? This cannot be undone.`, "Delete")) {
         return;
     }
-    const [reply] = await runIn(database, ["DEL", key]).catch(failure => [failure]);
+    const [reply] = await writeAt(at, ["DEL", key]).catch(failure => [failure]);
     panel.querySelector("[role=alert]")?.remove();
     if (reply instanceof Error) {
         panel.querySelector("h3").after(deletionProblem("this key", reply));
@@ -77,14 +78,14 @@ async function runDeletion(search, pattern) {
     let deleted = 0;
     const tally = () => note(true, `${count(deleted, "key is", "keys are")} deleted.`);
     try {
-        const [reply] = await runAt(search, ["PDEL", pattern]);
+        const [reply] = await writeAt(search, ["PDEL", pattern]);
         if (!reply?.message?.startsWith("CROSSSLOT")) {
             deleted = orThrow(reply);
             return [tally()];
         }
         for await (const keys of matchesOf(search)) {
             while (keys.length > 0) {
-                const replies = await runAt(search, ...keys.splice(0, DELETIONS_AT_ONCE).map(key => ["DEL", key]));
+                const replies = await writeAt(search, ...keys.splice(0, DELETIONS_AT_ONCE).map(key => ["DEL", key]));
                 deleted += replies.filter(each => each === 1).length;
                 replies.forEach(orThrow);
             }

@@ -82,7 +82,22 @@ const oneTimeButton = (label, action) => make("button", label, { className: "mor
     action();
 } });
 
+// A question may come at any time, for example when a count ends. It waits for the answers to the earlier ones, because all share one dialog.
+let lastAnswer = Promise.resolve();
+
 function ask(text, yes) {
+    lastAnswer = lastAnswer.then(() => showQuestion(text, yes));
+    return lastAnswer;
+}
+
+// The next question appears under the pointer, so the second click of a double click must not answer it.
+element("question-yes").addEventListener("click", event => {
+    if (event.detail > 1) {
+        event.preventDefault();
+    }
+});
+
+function showQuestion(text, yes) {
     const question = element("question");
     element("question-text").replaceChildren(...withAddresses(text));
     element("question-yes").textContent = yes;

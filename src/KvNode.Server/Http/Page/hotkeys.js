@@ -46,7 +46,7 @@ function hotKeysTable(recording, { title, list, total, format, color }) {
 
 element("record").addEventListener("click", async () => {
     const start = ["START", "METRICS", "2", "CPU", "NET", "COUNT", `${HOT_KEYS}`, "DURATION", `${RECORDING_SECONDS}`];
-    const failure = await runForUsage("HOTKEYS", ...isRecording ? ["STOP"] : start).then(() => null, error => error);
-    update(element("record-problem"), note(failure, failure?.message, "bad"));
+    const [reply] = await write("", [["HOTKEYS", ...isRecording ? ["STOP"] : start]], shardsOfUsage()).catch(failure => [failure]);
+    update(element("record-problem"), note(reply instanceof Error, reply?.message, "bad"));
     updateUsage(false);
 });

@@ -138,7 +138,7 @@ async function act(text, yes, done, command) {
     outcome.className = "soft";
     outcome.textContent = "Working …";
     try {
-        await runOne(...command);
+        orThrow((await write("", [command], {}))[0]);
         outcome.replaceChildren(...withAddresses(done));
     } catch (failure) {
         outcome.className = "bad";

@@ -15,7 +15,8 @@ const USAGE_PARTS = [
 const askedParts = new Set();
 
 // A cluster with --cluster-mode adds up its members under this header even while it is the only shard. Any other cluster ignores it.
-const runForUsage = async (...command) => orThrow((await runNamed([command], place.isOwnShard ? {} : ALL_SHARDS))[0]);
+const shardsOfUsage = () => place.isOwnShard ? {} : ALL_SHARDS;
+const runForUsage = async (...command) => orThrow((await runNamed([command], shardsOfUsage()))[0]);
 
 function updateUsage(isEntered) {
     updatePrefixes(isEntered);
