@@ -158,4 +158,7 @@ internal static class Since
 
     /// <summary>No limit of size keeps half a script. At <c>maxmemory</c> a script that has begun to write goes on, and a limit that Redis lacks undoes it.</summary>
     public const int WholeScripts = ClusterLevel.Eighth;
+
+    /// <summary>The setting <c>sync-pairs</c> takes <c>--whole-target</c>.</summary>
+    public const int SyncOfWholeTarget = ClusterLevel.Eighth;
 }

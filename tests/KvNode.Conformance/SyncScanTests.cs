@@ -69,7 +69,7 @@ public sealed class SyncScanTests : IDisposable
         _ = Program(0, sync);
         _ = Program(0, "compare", sync[1], Address(target));
 
-        _ = Program(0, [.. sync, "--skip-unknown", "--flush", "--only", "far", "--rename", "f=c", "--database", "9=0"]);
+        _ = Program(0, [.. sync, "--skip-unknown", "--flush", "--whole-target", "--only", "far", "--rename", "f=c", "--database", "9=0"]);
         Assert.Equal("[\"car\"]", Do(target, "KEYS *"));
     }
 

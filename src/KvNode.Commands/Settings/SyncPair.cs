@@ -25,8 +25,11 @@ internal sealed record SyncPair(string Source, string Target)
     /// <summary>The target loses all its keys before a copy.</summary>
     public bool Flushes { get; init; }
 
-    /// <summary>The target loses the keys that the source lacks, as far as the rules cover them.</summary>
+    /// <summary>The target loses the keys that the source lacks, as far as the rules cover them, in the databases and namespaces to which the sync copies.</summary>
     public bool DeletesExtra { get; init; }
+
+    /// <summary>Deletions also reach the databases and namespaces into which the sync has never copied.</summary>
+    public bool IsWholeTarget { get; init; }
 
     /// <summary>The target keeps such keys, and they are no fault.</summary>
     public bool KeepsExtra { get; init; }
@@ -129,6 +132,11 @@ internal sealed record SyncPair(string Source, string Target)
             return "sync: --delete-extra and --keep-extra exclude each other";
         }
 
+        if (pair is { IsWholeTarget: true, DeletesExtra: false, Flushes: false })
+        {
+            return "sync: --whole-target needs --delete-extra or --flush";
+        }
+
         return pair.Target.Length == 0 ? "sync needs a source and a target: kvnode sync SOURCE TARGET" : null;
     }
 
@@ -151,6 +159,7 @@ internal sealed record SyncPair(string Source, string Target)
             "--flush" => this with { Flushes = true },
             "--delete-extra" when level >= Since.ExtraKeysOfSyncPairs => this with { DeletesExtra = true },
             "--keep-extra" when level >= Since.ExtraKeysOfSyncPairs => this with { KeepsExtra = true },
+            "--whole-target" when level >= Since.SyncOfWholeTarget => this with { IsWholeTarget = true },
             "--skip-unknown" => this with { SkipsUnknown = true },
             "--scan" => this with { Scans = true },
             "--once" => this with { IsOnce = true },

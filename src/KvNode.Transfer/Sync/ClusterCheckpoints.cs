@@ -78,7 +78,7 @@ internal sealed class ClusterCheckpoints(ClusterNodes nodes, string key)
         nodes.Ask("GET", key).ToString() == Global?.ToString() && Read(_witnesses.Select(WitnessOf)).All(text => text == _testimony);
 
     /// <summary>The next start copies all keys anew.</summary>
-    public void Forget() => _ = nodes.Ask("SET", key, SyncCheckpoint.Forgotten);
+    public void Forget() => _ = nodes.Ask("SET", key, SyncCheckpoint.Forgotten(Global?.Places ?? ""));
 
     /// <summary>Every slot has what the global checkpoint says, so the checkpoints of the slots can go.</summary>
     /// <param name="forgets">The others go too.</param>

@@ -256,7 +256,8 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
             throw Surprise(checkpoint);
         }
 
-        _sent.Judge(result.Items, SyncCheckpoint.Read(_nextCheckpoint!)!, refusals, forgetCheckpoint: () => Ask("SET", key, SyncCheckpoint.Forgotten));
+        var next = SyncCheckpoint.Read(_nextCheckpoint!)!;
+        _sent.Judge(result.Items, next, refusals, forgetCheckpoint: () => Ask("SET", key, SyncCheckpoint.Forgotten(next.Places)));
         return true;
     }
 

@@ -97,7 +97,7 @@ internal sealed class SyncCopy(
         }
     }
 
-    private void Commit() => target.Commit(_checkpoint = _checkpoint with { Offset = _checkpoint.Offset + 1 });
+    private void Commit() => target.Commit(_checkpoint = _checkpoint with { Offset = _checkpoint.Offset + 1, Places = Extra?.Places.Text ?? "" });
 
     private void Add(RdbFile file)
     {

@@ -131,6 +131,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     {
         using var target = OpenTarget(options, _targets, refusals, progress);
         var checkpoint = Resumable(SyncCheckpoint.Parse(progress.WhileBusy(target.Open)));
+        var places = progress.WhileBusy(() => new TargetPlaces(target, options));
         using var connection = Connect(checkpoint, out var start);
         var (isFullSync, id, offset) = start;
         (_hasWorked, progress.Id, progress.Waiting) = (true, id, () => connection.Waiting);
@@ -141,9 +142,9 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var modules = CheckModules([.. target.Masters]);
         try
         {
-            checkpoint = isFullSync ? RunFullSync(connection, target, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase }
+            checkpoint = isFullSync ? RunFullSync(connection, target, places, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase }
                 : checkpoint! with { Id = id };
-            Follow(connection, target, checkpoint, isFullSync, modules);
+            Follow(connection, target, places, checkpoint, isFullSync, modules);
         }
         catch (Exception e) when (_isInterrupted && e is (IOException and not CheckpointLostException) or ObjectDisposedException or OperationCanceledException)
         {
@@ -169,7 +170,8 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     {
         _ when checkpoint?.IsOf(options.Number) != true => null,
         { MayHaveExpired: true } when options.Pair.IsOnce || progress.Phase == SyncPhase.Connect => null,
-        { IsShared: true } when options.Pair.DeletesExtra => null,
+        { IsShared: true, IsSharedElsewhere: false } or { Places: "" } when options.Pair.DeletesExtra => null,
+        { IsShared: true } when options.Pair is { DeletesExtra: true, IsWholeTarget: true } => null,
         { MayHaveDeleted: true } when options.Pair.Flushes => null,
         { MayHaveDeleted: true } when options.Pair.KeepsExtra => checkpoint with { MayHaveDeleted = false },
         _ => checkpoint,
@@ -208,7 +210,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         }
     }
 
-    private SyncCheckpoint RunFullSync(PsyncConnection connection, ISyncTarget target, bool isFurther)
+    private SyncCheckpoint RunFullSync(PsyncConnection connection, ISyncTarget target, TargetPlaces places, bool isFurther)
     {
         if (isFurther)
         {
@@ -218,12 +220,12 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var file = new SourceFile(connection);
         file.Open();
         progress.BytesInAll = file.BytesInAll;
-        var checkpoint = Copy(target, connection.Input, () => progress.Bytes = file.Bytes);
+        var checkpoint = Copy(target, places, connection.Input, () => progress.Bytes = file.Bytes);
         file.Close();
         return checkpoint;
     }
 
-    private SyncCheckpoint Copy(ISyncTarget target, RdbInput input, Action copied)
+    private SyncCheckpoint Copy(ISyncTarget target, TargetPlaces places, RdbInput input, Action copied)
     {
         (progress.Phase, progress.Keys, progress.KeysLeftOut, progress.Offset) = (SyncPhase.Copy, 0, 0, 0);
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
@@ -236,19 +238,20 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         };
         using var source = OpenSource();
         var isRepeated = target.Ask("GET", SyncKeys.OwnPrefix + options.Name).ToString().Length > 0;
-        using var repairs = source is { IsCluster: true, IsReadable: true } ? new SyncRepairs(source, target, options, refusals, progress) : null;
-        using var extra = new ExtraKeys(target, source, options, progress, isRepeated)
+        using var repairs = source is { IsCluster: true, IsReadable: true } ? new SyncRepairs(source, target, places, options, refusals, progress) : null;
+        using var extra = new ExtraKeys(target, places, source, options, progress, isRepeated)
         {
             Cluster = repairs is null ? null : (new SyncedSlots(target, source, options), repairs),
         };
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncCheckpoint.Start(options.Number), copied) { Extra = extra };
+        places.CheckFlush(databases: []);
         extra.Begin(directory);
         _ = copy.Run(file, options.Pair.Flushes, holds: true);
         _streamDatabase = file.StreamDatabase;
         return extra.Finish(copy);
     }
 
-    private void Follow(PsyncConnection connection, ISyncTarget target, SyncCheckpoint checkpoint, bool isFullSync, ModuleSettingsCheck modules)
+    private void Follow(PsyncConnection connection, ISyncTarget target, TargetPlaces places, SyncCheckpoint checkpoint, bool isFullSync, ModuleSettingsCheck modules)
     {
         if (isFullSync)
         {
@@ -270,11 +273,12 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         progress.Doubt = checkpoint.Doubt;
         progress.BeginStream(hasUnknownBacklog: !isFullSync && source.Offset is null);
         var copyEnd = isFullSync ? TrailingKeys.EndOf(checkpoint.Id, checkpoint.Offset) : null;
-        using var repairs = source.IsReadable ? new SyncRepairs(source, target, options, refusals, progress) : null;
+        using var repairs = source.IsReadable ? new SyncRepairs(source, target, places, options, refusals, progress) : null;
         using var writes = new SyncWrites(target, options.Rules, refusals, progress, checkpoint, goal: options.Pair.IsOnce ? sourceOffset : long.MaxValue)
         {
             Repairs = repairs,
-            Flushes = new SourceFlushes(target, source, repairs, options),
+            Places = places,
+            Flushes = new SourceFlushes(target, places, source, repairs, options, progress),
             IsFresh = isFullSync,
             CheckSource = source.Ping,
             SourceOffset = sourceOffset,

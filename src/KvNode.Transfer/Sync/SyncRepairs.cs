@@ -16,7 +16,7 @@ namespace KvNode.Transfer.Sync;
 /// of its own. Each master of a source cluster has one more, in which the syncs of other masters leave their requests. The sync of a
 /// shard of KvNode has a third one for the keys of an import, and a master of Redis 8 for the keys that others have imported from it.</para>
 /// </remarks>
-internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOptions options, SyncRefusals refusals, SyncProgress progress) : IDisposable
+internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, TargetPlaces places, SyncOptions options, SyncRefusals refusals, SyncProgress progress) : IDisposable
 {
     private static readonly TimeSpan MailPause = TimeSpan.FromSeconds(1);
 
@@ -168,6 +168,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
         _items.Begin(database, key).Command("DEL"u8, key);
         if (image.Payload is { } payload)
         {
+            places.Add(image.Key.Database, Encoding.Latin1.GetBytes(image.Key.Name));
             AddValue(database, key, payload, added);
             if (image.ExpireAtMs != 0)
             {

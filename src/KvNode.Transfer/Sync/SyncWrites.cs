@@ -26,6 +26,9 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <summary>Null: the source is a file.</summary>
     public SourceFlushes? Flushes { get; init; }
 
+    /// <summary>Null: the source is a file.</summary>
+    public TargetPlaces? Places { get; init; }
+
     /// <summary>The target has not caught up since its full sync, so another one would be no better.</summary>
     public bool IsFresh { get; set; } = true;
 
@@ -87,13 +90,15 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             return;
         }
 
-        var refusal = spec is null ? "nobody knows its keys" : Refusal(spec, args);
+        var isFlushByKey = false;
+        var refusal = spec is null ? "nobody knows its keys" : Refusal(spec, args, database, out isFlushByKey);
         if (spec is null || refusal is not null)
         {
             refusals.Add(Encoding.Latin1.GetString(args[0]).ToUpperInvariant(), refusal!);
             return;
         }
 
+        AddPlaces(spec, args, database);
         var databaseOfSource = database;
         database = rules.DatabaseOf(database, target);
         if (spec.Name == "RESTORE" && TryReplaceRestore(args, database, offset))
@@ -101,9 +106,9 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             return;
         }
 
-        if (spec.Name is "FLUSHALL" or "FLUSHDB" && Flushes is { AreBySlot: true })
+        if (isFlushByKey)
         {
-            FlushOwnSlots(Flushes, isAll: spec.Name == "FLUSHALL", databaseOfSource, offset);
+            FlushByKey(Flushes!, isAll: spec.Name == "FLUSHALL", databaseOfSource, offset);
         }
         else if (spec.Flags.HasFlag(CommandFlags.AnyKey) || spec.Name.StartsWith("FUNCTION", StringComparison.Ordinal))
         {
@@ -168,8 +173,40 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         return offset < goal || progress.IsRepairing;
     }
 
-    private void Send(long offset, int database) =>
+    private void Send(long offset, int database)
+    {
+        if (Places is not null && Places.Text != _checkpoint.Places)
+        {
+            // A new place may have keys that the source lacks.
+            _checkpoint = _checkpoint with { Places = Places.Text, IsSharedElsewhere = false };
+        }
+
         target.Commit(_checkpoint = _checkpoint with { Offset = offset, Database = database, Step = offset == _checkpoint.Offset ? _checkpoint.Step + 1 : 0 });
+    }
+
+    private void AddPlaces(CommandSpec spec, CommandArgs args, int database)
+    {
+        if (Places is null)
+        {
+            return;
+        }
+
+        var keys = CommandKeys.Of(spec, args);
+        if (spec.Reach.DatabasesAt?.Invoke(args) is [var otherAt] && keys is [.., var last])
+        {
+            // MOVE and COPY write their last key to another database.
+            Places.Add(NumberOf(args[otherAt]), args[last.At]);
+            return;
+        }
+
+        foreach (var key in keys)
+        {
+            Places.Add(database, args[key.At]);
+        }
+    }
+
+    private static int NumberOf(ReadOnlySpan<byte> database) => CommandNumbers.TryParse(database, out var number) && number is >= 0 and <= int.MaxValue ? (int)number
+        : throw new SourceException("its stream is damaged: a command names no database");
 
     private void ReleaseTimes()
     {
@@ -181,11 +218,25 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         }
     }
 
-    private void FlushOwnSlots(SourceFlushes flushes, bool isAll, int database, long offset)
+    /// <remarks>The flush may be a part of a transaction whose earlier writes go out first. After a crash, the stream would repeat those in other
+    /// databases. So the checkpoints allow no resume until the deletions are sent. A cluster has only one database, and needs no such care.</remarks>
+    private void FlushByKey(SourceFlushes flushes, bool isAll, int database, long offset)
     {
+        var id = _checkpoint.Id;
+        if (!flushes.AreBySlot && !target.IsCluster)
+        {
+            _checkpoint = _checkpoint with { Id = "" };
+        }
+
         Send(offset, database);
         target.Wait();
-        flushes.DeleteOwn(isAll ? null : database, offset, SendIfFull);
+        var hasSpared = flushes.DeleteOwn(isAll ? null : database, offset, SendIfFull);
+        if (hasSpared && !_checkpoint.IsShared)
+        {
+            _checkpoint = _checkpoint with { IsShared = true, IsSharedElsewhere = true };
+        }
+
+        _checkpoint = _checkpoint with { Id = id };
     }
 
     /// <summary>A target that is late may have deleted a key by its clock. An earlier write, such as HSET, has then made a new one there, and no
@@ -279,14 +330,20 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     }
 
     /// <returns>Null: the target can do the same.</returns>
-    private string? Refusal(CommandSpec spec, CommandArgs args) => spec.Name switch
+    private string? Refusal(CommandSpec spec, CommandArgs args, int database, out bool isFlushByKey)
     {
-        "EVAL" or "EVALSHA" when !NewerStreamChanges.IsOne(args) => "a script may do something else at the target",
-        "FLUSHALL" or "FLUSHDB" or "SWAPDB" when !rules.Keys.IsPlain => "the target may have other keys too",
-        "FLUSHALL" or "SWAPDB" when rules.Databases.Count > 0 => "the target has other databases",
-        "FLUSHALL" or "FLUSHDB" or "SWAPDB" when Flushes?.Refusal(_checkpoint) is { } reason => reason,
-        _ => rules.Databases.Count > 0 && spec.Reach.LeavesDatabase?.Invoke(args) == true ? "the target has other databases" : null,
-    };
+        isFlushByKey = false;
+        return spec.Name switch
+        {
+            "EVAL" or "EVALSHA" when !NewerStreamChanges.IsOne(args) => "a script may do something else at the target",
+            "FLUSHALL" or "FLUSHDB" or "SWAPDB" when !rules.Keys.IsPlain => "the target may have other keys too",
+            "FLUSHALL" or "SWAPDB" when rules.Databases.Count > 0 => "the target has other databases",
+            "FLUSHALL" => Flushes?.JudgeFlush(_checkpoint, database: null, out isFlushByKey),
+            "FLUSHDB" => Flushes?.JudgeFlush(_checkpoint, database, out isFlushByKey),
+            "SWAPDB" => Flushes?.JudgeSwap(_checkpoint, NumberOf(args[1]), NumberOf(args[2])),
+            _ => rules.Databases.Count > 0 && spec.Reach.LeavesDatabase?.Invoke(args) == true ? "the target has other databases" : null,
+        };
+    }
 
     private bool TryReplaceRestore(CommandArgs args, int database, long offset)
     {

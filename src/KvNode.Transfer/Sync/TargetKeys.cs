@@ -10,21 +10,22 @@ internal readonly record struct TargetKey(int Database, byte[] Name);
 /// <summary>Lists the keys of a target, beside its batches.</summary>
 internal static class TargetKeys
 {
-    /// <summary>All keys, page by page. A key may come twice.</summary>
+    /// <summary>The keys, page by page. A key may come twice.</summary>
+    /// <param name="wants">Asked for a database before each of its pages.</param>
     /// <exception cref="IOException">The target is away, or refuses to list its keys.</exception>
-    public static IEnumerable<TargetKey[]> Scan(this ISyncTarget target)
+    public static IEnumerable<TargetKey[]> Scan(this ISyncTarget target, Func<int, bool> wants)
     {
         foreach (var master in target.Masters.ToArray())
         {
             using var connection = RespClient.Open(master);
-            foreach (var database in target.IsCluster ? [0] : ServerDatabases.WithKeys(connection))
+            foreach (var database in (target.IsCluster ? [0] : ServerDatabases.WithKeys(connection)).Where(wants))
             {
                 if (database != 0)
                 {
                     _ = connection.Require("SELECT", $"{database}");
                 }
 
-                foreach (var page in ServerDatabases.Scan(connection, TransferLimits.ScanPageKeys))
+                foreach (var page in ServerDatabases.Scan(connection, TransferLimits.ScanPageKeys).TakeWhile(_ => wants(database)))
                 {
                     yield return Array.ConvertAll(page, key => new TargetKey(database, key.Text!));
                 }

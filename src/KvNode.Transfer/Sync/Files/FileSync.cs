@@ -27,7 +27,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         using var files = FileSet.Open(options.File!, directory);
         var plan = FilePlan.Read(files, options.Rules.Keys);
         using var target = SyncJob.OpenTarget(options, new TargetAddresses(options.Target), refusals, progress);
-        var isEmpty = Check(files, plan, target);
+        var (isEmpty, databases) = Check(files, plan, target);
         IsOneOfSeveral = files.IsOneOfSeveral;
         if (IsOneOfSeveral)
         {
@@ -35,6 +35,11 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         }
 
         _ = progress.WhileBusy(target.Open);
+        if (options.Pair.Flushes)
+        {
+            new TargetPlaces(target, options).CheckFlush(databases);
+        }
+
         (HasWritten, progress.Phase, progress.BytesInAll) = (true, SyncPhase.Copy, files.Length);
         try
         {
@@ -52,8 +57,8 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
     }
 
     /// <summary>Finds what the rules or the target would refuse.</summary>
-    /// <returns>The target is known to have no keys when the first one comes.</returns>
-    private bool Check(FileSet files, FilePlan plan, ISyncTarget target)
+    /// <returns>Whether the target is known to have no keys when the first one comes, and the databases that the files write to.</returns>
+    private (bool IsEmpty, IEnumerable<int> Databases) Check(FileSet files, FilePlan plan, ISyncTarget target)
     {
         using var dry = new DryTarget(target);
         var refused = new SyncRefusals(options.Pair.SkipsUnknown);
@@ -91,8 +96,8 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         }
 
         var isEmpty = options.Pair.Flushes || (plan.HasCommands && !target.IsCluster && IsEmpty(server));
-        return isEmpty || !(plan.SendsFlushDb || (files.IsIncrement && plan.HasFlushesOrSwaps)) ? isEmpty
-            : throw new SyncException("the file flushes or swaps databases, and that would hit the other keys of the target; use an empty target, or --flush");
+        return isEmpty || !(plan.SendsFlushDb || (files.IsIncrement && plan.HasFlushesOrSwaps)) ? (isEmpty, dry.Databases)
+            : throw new SyncException("the file flushes or swaps databases, and that would hit the other keys of the target; use an empty target, or delete all its keys by --flush");
     }
 
     private static bool IsEmpty(RespClient server)

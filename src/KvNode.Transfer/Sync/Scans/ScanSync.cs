@@ -27,12 +27,12 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
         }
 
         using var target = SyncJob.OpenTarget(options, new TargetAddresses(options.Target), refusals, progress);
-        var checkpoint = Check(source, target, databases);
+        var (checkpoint, places) = Check(source, target, databases);
+        using var extra = new ExtraKeys(target, places, source: null, options, progress, isRepeated: false);
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, checkpoint, copied: static () => { });
         using var keys = new ScanCopy(source, target, copy, options.Rules, refusals, progress);
         var (payload, sources) = ReadLibraries(source);
         progress.KeysInAll = databases.Sum(database => source.TrySelect(database) ? source.EstimateKeys() : 0);
-        using var extra = new ExtraKeys(target, source: null, options, progress, isRepeated: false);
         extra.Begin(directory);
         (HasWritten, progress.Phase) = (true, SyncPhase.Copy);
         copy.Begin(options.Pair.Flushes);
@@ -72,15 +72,12 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
         source.IsBalancerPort ? null : source.Sum("persistence", KeyChanges) ?? source.Sum("persistence", "rdb_changes_since_last_save");
 
     /// <summary>Finds what would end the copy halfway, or destroy the source.</summary>
-    /// <returns>The checkpoint that the target has now.</returns>
-    private SyncCheckpoint Check(ScannedServer source, ISyncTarget target, IEnumerable<int> databases)
+    /// <returns>The checkpoint that the target has now, and the places of the copy.</returns>
+    private (SyncCheckpoint Checkpoint, TargetPlaces Places) Check(ScannedServer source, ISyncTarget target, IEnumerable<int> databases)
     {
-        foreach (var database in databases)
-        {
-            _ = options.Rules.DatabaseOf(database, target);
-        }
-
+        var filled = databases.Select(database => options.Rules.DatabaseOf(database, target)).ToList();
         _ = progress.WhileBusy(target.Open);
+        var places = progress.WhileBusy(() => new TargetPlaces(target, options));
         var (checkpoint, key) = (SyncCheckpoint.Start(options.Number), SyncKeys.OwnPrefix + options.Name);
         target.Commit(checkpoint);
         target.Wait();
@@ -90,7 +87,8 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
             throw new SyncException("the source and the target are the same server");
         }
 
-        return checkpoint;
+        places.CheckFlush(filled);
+        return (checkpoint, places);
     }
 
     /// <returns>The payload of FUNCTION DUMP, or the sources if the server gives none.</returns>
@@ -133,6 +131,6 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
 
         refusals.Add(
             "concurrent writes",
-            $"the source has counted {writes} changes during the copy, and the target may lack them; stop the writers, and copy again with --flush or --delete-extra");
+            $"the source has counted {writes} changes during the copy, and the target may lack them; stop the writers, and copy again with --delete-extra");
     }
 }
