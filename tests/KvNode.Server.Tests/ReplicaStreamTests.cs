@@ -120,12 +120,14 @@ public sealed class ReplicaStreamTests : IDisposable
     }
 
     [Theory]
-    [InlineData(ClusterLevel.Third, false)]
-    [InlineData(ClusterLevel.Fourth, true)]
-    public void TheFlagsOfSyncPairsDependOnTheLevel(int level, bool isTaken)
+    [InlineData(ClusterLevel.Third, "--keep-extra", false)]
+    [InlineData(ClusterLevel.Fourth, "--keep-extra", true)]
+    [InlineData(ClusterLevel.Seventh, "--flush\t--whole-target", false)]
+    [InlineData(ClusterLevel.Eighth, "--flush\t--whole-target", true)]
+    public void TheFlagsOfSyncPairsDependOnTheLevel(int level, string flags, bool isTaken)
     {
         using var node = new MachineNode(_directory.Sub("flags"));
-        node.Machine.Apply([Entry(1, 1000, level, ["CONFIG SET sync-pairs a:1\tc:1\t--keep-extra"])], "x"u8);
+        node.Machine.Apply([Entry(1, 1000, level, [$"CONFIG SET sync-pairs a:1\tc:1\t{flags}"])], "x"u8);
         using var view = node.Store.OpenView();
         Assert.Equal(isTaken, ClusterSettings.In(view).SyncPairs.Length > 0);
     }

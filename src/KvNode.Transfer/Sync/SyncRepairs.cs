@@ -71,6 +71,8 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, TargetP
         target.AddMember(stranger is null ? _ownSet : MailOf(stranger), text, offset);
         if (stranger is null && !(_awaited.TryGetValue(text, out var readAt) && offset < readAt))
         {
+            places.Add(key.Database, Encoding.Latin1.GetBytes(key.Name));
+
             // A value that was read before this command does not serve it.
             _ = _awaited.Remove(text);
             _ = _served.Remove(text);
@@ -81,6 +83,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, TargetP
     /// <summary>Adds a request that waits while <see cref="IsImporting"/>.</summary>
     public void RequestAfterImport(SourceKey key, long offset)
     {
+        places.Add(key.Database, Encoding.Latin1.GetBytes(key.Name));
         target.AddMember(ImportSet, TextOf(key), offset);
         (_hasRequests, _settledAt) = (true, long.MaxValue);
     }

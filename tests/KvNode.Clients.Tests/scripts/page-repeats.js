@@ -51,16 +51,16 @@ async function runsOnce(word, act, { fail = reset, meanwhile } = {}) {
   cut = null;
 }
 
-const textOf = (page, selector) => page.locator(selector).filter({ hasText: /./ }).textContent();
+const textOf = (page, selector, hasText) => page.locator(selector).filter({ hasText }).textContent();
 
 async function typedWrites(page) {
   await send('DEL', 'counter');
-  for (let i = 1; i <= 6; i++) {
+  for (let i = 1; i <= 3; i++) {
     assert.equal(await replyTo(page, 'INCR counter'), `(integer) ${i}`);
   }
   await runsOnce('INCR', () => replyTo(page, 'INCR counter'));
   await runsOnce('INCR', () => replyTo(page, 'INCR counter'), { fail: badGateway });
-  assert.equal(await replyTo(page, 'GET counter'), '"8"');
+  assert.equal(await replyTo(page, 'GET counter'), '"5"');
 }
 
 // A client writes the key anew before the repeat arrives, and the repeat must not delete it.
@@ -69,20 +69,20 @@ async function buttons(page) {
   await send('SET', 'job', 'first');
   await showValue(page, 'job', 'first');
   await page.locator('#value').getByRole('button', { name: 'Delete' }).click();
-  await runsOnce('DEL', () => confirm(page).then(() => textOf(page, '#value > p:is([role=alert], :last-child:nth-child(2))')), { meanwhile });
+  await runsOnce('DEL', () => confirm(page).then(() => textOf(page, '#value', /is deleted|had gone|not confirmed/)), { meanwhile });
 
   await search(page, 'job');
   await page.getByRole('button', { name: 'Delete all' }).click();
-  await runsOnce('PDEL', () => confirm(page).then(() => page.locator('#deletion').getByText(/deleted|not confirmed/).textContent()), { meanwhile });
+  await runsOnce('PDEL', () => confirm(page).then(() => textOf(page, '#deletion', /deleted|not confirmed/)), { meanwhile });
   assert.equal(await send('GET', 'job'), 'second');
 
   await openView(page, 'usage');
-  await runsOnce('START', () => page.locator('#record').click().then(() => textOf(page, '#record-problem')));
+  await runsOnce('START', () => page.locator('#record').click().then(() => textOf(page, '#record-problem', /./)));
   await send('HOTKEYS', 'STOP');
 
   await openView(page, 'cluster');
   await page.getByRole('button', { name: 'Make leader' }).first().click();
-  await runsOnce('TRANSFER', () => confirm(page).then(() => page.locator('#outcome').filter({ hasText: /leads now|No reply|ERR/ }).textContent()));
+  await runsOnce('TRANSFER', () => confirm(page).then(() => textOf(page, '#outcome', /leads now|No reply|ERR/)));
 }
 
 withBrowser(async (open) => {

@@ -66,6 +66,8 @@ internal static class RollbackSamples
     /// <summary>Writes of the newest level. Each must fail while the level is held, and succeed afterwards.</summary>
     public static string[] OfNewestLevel { get; } =
     [
+        // The job is paused, so it connects to nothing.
+        "CONFIG SET sync-orders '0 127.0.0.1:1=1,0,0' sync-pairs '127.0.0.1:1 127.0.0.1:2 --delete-extra --whole-target'",
     ];
 
     /// <summary>Sixty items, which are too long together for a head that grows item by item.</summary>
