@@ -188,7 +188,8 @@ public sealed class SyncPlacesTests : IDisposable
         for (var database = 0; database < Databases; database++)
         {
             Assert.Equal("+OK", client.Text("SELECT", database));
-            keys.AddRange(client.Call("KEYS", "*").Items!.Where(static key => !key.Text.StartsWith("kvnode-sync:", StringComparison.Ordinal)).Select(key => $"{database}/{key.Text}"));
+            var names = client.Call("KEYS", "*").Items!.Select(static key => key.Text);
+            keys.AddRange(names.Where(static name => !name.StartsWith("kvnode-sync:", StringComparison.Ordinal)).Select(name => $"{database}/{name}"));
         }
 
         return string.Join(' ', keys.Order(StringComparer.Ordinal));
