@@ -97,7 +97,8 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
 
         var isEmpty = options.Pair.Flushes || (plan.HasCommands && !target.IsCluster && IsEmpty(server));
         return isEmpty || !(plan.SendsFlushDb || (files.IsIncrement && plan.HasFlushesOrSwaps)) ? (isEmpty, dry.Databases)
-            : throw new SyncException("the file flushes or swaps databases, and that would hit the other keys of the target; use an empty target, or delete all its keys by --flush");
+            : throw new SyncException("the file flushes or swaps databases, and that would hit the other keys of the target; "
+                + "use an empty target, or delete all its keys by --flush");
     }
 
     private static bool IsEmpty(RespClient server)
