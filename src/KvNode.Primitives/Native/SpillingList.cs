@@ -26,7 +26,8 @@ public sealed unsafe class SpillingList<T>
 
     public Span<T> Slice(long start, int length)
     {
-        Invariant.Check(start >= 0 && start + length <= Count, "a slice lies within its list");
+        ArgumentOutOfRangeException.ThrowIfNegative(start);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(length, Count - start);
         return _mapped is null ? _array.AsSpan((int)start, length) : new Span<T>(_mapped + start, length);
     }
 

@@ -37,6 +37,9 @@ public sealed partial class HugeRemovalTests : IDisposable
         var node = StartAsRedis("node", "256mb");
         using var client = node.Connect(Patience);
         Assert.Equal("+OK", client.Text("SET", "stays", "1"));
+
+        // The first key brings the first base. All later writes go into the increment.
+        _ = node.LogWith("Exported the keys");
         Remove(node, client, form);
         Assert.Equal("+OK", client.Text("SET", "later", "1"));
 
