@@ -21,9 +21,6 @@ internal sealed class FrontStats
     /// <summary>The shards that did not answer then. Their keys count as they did before, or not at all.</summary>
     public int UncountedShards { get; set; }
 
-    /// <summary>Asks one member of each other shard for the report of this name, with a count. Null: the node has no fronts.</summary>
-    public Func<string, long, Task<ShardReport[]>>? AskOtherShards { get; set; }
-
     public void Clear()
     {
         Forwarded.Clear();
@@ -31,11 +28,6 @@ internal sealed class FrontStats
         _ = Interlocked.Exchange(ref Errors, 0);
     }
 }
-
-/// <summary>Another shard's answer to <see cref="FrontStats.AskOtherShards"/>.</summary>
-/// <param name="Members">Their number.</param>
-/// <param name="Words">Null: it has given no report.</param>
-internal sealed record ShardReport(string Name, int Members, byte[][]? Words);
 
 /// <summary>A line of INFO keyspace.</summary>
 /// <param name="Timed">Keys with fields that expire.</param>

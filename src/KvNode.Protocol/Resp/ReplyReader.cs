@@ -35,6 +35,20 @@ internal ref struct ReplyReader(ReadOnlySpan<byte> replies)
     /// <summary>The text of a status, an error, an integer or a string, with one character for each byte.</summary>
     public static string TextOf(ReadOnlySpan<byte> reply) => Encoding.Latin1.GetString(new ReplyReader(reply).ReadText());
 
+    /// <returns>Null: the reply is null or an error.</returns>
+    public static byte[][]? StringsIn(ReadOnlySpan<byte> reply)
+    {
+        var reader = new ReplyReader(reply);
+        var count = reader.ReadArray();
+        var strings = count < 0 ? null : new byte[count][];
+        for (var i = 0; i < count; i++)
+        {
+            strings![i] = reader.ReadText().ToArray();
+        }
+
+        return strings;
+    }
+
     /// <summary>Reads a status, an error, an integer's digits or a string. The header of an array, a set or a map gives an empty text.</summary>
     /// <param name="count">The elements or pairs that follow such a header; -1: null.</param>
     /// <returns>The kind of the token.</returns>

@@ -125,6 +125,9 @@ internal interface INodeControl : IFeatureHost
     /// <summary>Null: the node has no engine, so each pause is its own.</summary>
     ClusterPause? ClusterPause => null;
 
+    /// <summary>Null without <c>--cluster-mode</c>. The fronts set it, because they start after the commands.</summary>
+    IShardCalls? ShardCalls { get; set; }
+
     /// <summary>Null: the node enforces none.</summary>
     Execution.SizeLimits? SizeLimits => null;
 

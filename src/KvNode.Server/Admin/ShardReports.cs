@@ -1,7 +1,6 @@
 using System.Text;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;
@@ -11,6 +10,8 @@ namespace KvNode.Server.Admin;
 /// <remarks>No report waits for the log. An operator needs these most while a write stalls a shard.</remarks>
 internal static class ShardReports
 {
+    public const string Command = "FRONT.REPORT";
+
     /// <summary>See <see cref="MemberLoads"/>.</summary>
     public const string UserLoad = "users";
 
@@ -30,14 +31,17 @@ internal static class ShardReports
     public const string LatencyReset = "latency-reset";
 
     /// <returns>Empty for a cluster without shards.</returns>
-    public static Task<ShardReport[]> AskAsync(IFeatureHost node, string report, long count = 0) =>
-        node.Stats.Front.AskOtherShards?.Invoke(report, count) ?? Task.FromResult<ShardReport[]>([]);
+    public static async Task<ShardReply[]> AskAsync(INodeControl node, string report, long count = 0)
+    {
+        var command = CommandArgs.Encode([Encoding.ASCII.GetBytes(Command), Encoding.ASCII.GetBytes(report), Encoding.ASCII.GetBytes($"{count}")]);
+        return node.ShardCalls is { } calls ? await calls.AskEachAsync(calls.Others, command, Limits.ShardReportPatience) : [];
+    }
 
     /// <param name="report">One of the resets.</param>
     /// <returns>False after the reply has the error.</returns>
     public static async ValueTask<bool> TryResetAsync(AsyncContext cx, string report)
     {
-        var silent = Array.FindAll(await AskAsync(cx.Node, report), static shard => shard.Words is null);
+        var silent = Array.FindAll(await AskAsync(cx.Control, report), static shard => shard.Bytes is null);
         if (silent.Length > 0)
         {
             RespError.Say(cx.Reply, $"UNKNOWN the change may have missed these shards: {string.Join(", ", silent.Select(static shard => shard.Name))}");

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using KvNode.Commands.Table;
 using KvNode.Raft.Transport;
-using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 using KvNode.Sockets;
@@ -30,14 +29,12 @@ internal sealed class Fronts : IFronts, IDisposable
         Routes = new ShardRoutes(services);
         Links = new ShardLinks(Routes, call, _silentBeatsMax, _stopping.Token);
         Calls = new ShardCalls(this);
-        services.Stats.Front.AskOtherShards = Calls.AskForReportsAsync;
+        services.Node.ShardCalls = Calls;
         Outages = new ShardOutages(this, _stopping.Token);
         Users = new OtherUsers(this);
         Counts = new OtherCounts(this);
         PartRoom = new PartRoom(clients, Patience);
         Departure = new Departure(services, clients, setPortOpen);
-        services.Node.ClusterPause?.OrderOtherShards = milliseconds => ShardPauses.OrderAsync(this, milliseconds);
-        services.Executor.State.Feature<HotKeysFeature>().OtherShards = () => ShardHotKeys.Others(this);
     }
 
     public SessionServices Services { get; }

@@ -1,4 +1,5 @@
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Shards;
 
 namespace KvNode.Server.Front;
 
@@ -36,17 +37,16 @@ internal sealed class OtherCounts(Fronts fronts)
     {
         await Task.Yield();
         var others = fronts.Routes.Others.ToArray();
-        ulong[] asked = [.. others.Where(static shard => !shard.IsFailed).Select(static shard => shard.Id)];
-        var namespaces = fronts.Services.Stats.Settings.HasNamespaces ? FetchNamespacesAsync(asked, timeout) : Task.CompletedTask;
-        var replies = await fronts.Calls.AskEachAsync(asked, ChannelWords.Encode(ChannelWords.Counts, ChannelWords.Of(isExact ? 1UL : 0)), timeout);
+        var namespaces = fronts.Services.Stats.Settings.HasNamespaces ? FetchNamespacesAsync(others, timeout) : Task.CompletedTask;
+        var replies = await fronts.Calls.AskEachAsync(others, ChannelWords.Encode(ChannelWords.Counts, ChannelWords.Of(isExact ? 1UL : 0)), timeout);
         lock (_lock)
         {
-            foreach (var (shard, reply) in asked.Zip(replies).Where(static answer => answer.Second is not null))
+            foreach (var (shard, reply) in replies.Where(static reply => reply.Bytes is not null))
             {
-                _byShard[shard] = DatabaseCounts.Read(reply);
+                _byShard[shard.Id] = DatabaseCounts.Read(reply);
             }
 
-            fronts.Services.Stats.Front.UncountedShards = others.Length - replies.Count(static reply => reply is not null);
+            fronts.Services.Stats.Front.UncountedShards = replies.Count(static reply => reply.Bytes is null);
             fronts.Services.Stats.Front.KeysElsewhere = others.SelectMany(shard => _byShard.GetValueOrDefault(shard.Id) ?? [])
                 .AggregateBy(static line => line.Database, new KeyspaceCounts(0, 0, 0, 0), static (sum, line) => sum.Add(line.Counts)).ToDictionary();
         }
@@ -54,14 +54,14 @@ internal sealed class OtherCounts(Fronts fronts)
         await namespaces;
     }
 
-    private async Task FetchNamespacesAsync(ulong[] asked, TimeSpan timeout)
+    private async Task FetchNamespacesAsync(KnownShard[] others, TimeSpan timeout)
     {
-        var replies = await fronts.Calls.AskEachAsync(asked, ChannelWords.Encode(ChannelWords.Namespaces), timeout);
+        var replies = await fronts.Calls.AskEachAsync(others, ChannelWords.Encode(ChannelWords.Namespaces), timeout);
         lock (_lock)
         {
-            foreach (var (shard, reply) in asked.Zip(replies).Where(static answer => answer.Second is not null))
+            foreach (var (shard, reply) in replies.Where(static reply => reply.Bytes is not null))
             {
-                _namespacesByShard[shard] = NamespacesReply.Read(reply);
+                _namespacesByShard[shard.Id] = NamespacesReply.Read(reply);
             }
 
             fronts.Services.Stats.Front.NamespacesElsewhere = [.. fronts.Routes.Others.SelectMany(shard => _namespacesByShard.GetValueOrDefault(shard.Id) ?? [])];

@@ -90,17 +90,16 @@ internal sealed class OtherUsers(Fronts fronts)
         await Task.Yield();
         var differences = Differences();
         var differing = fronts.Routes.Others.Where(static shard => shard.Difference is not null).ToArray();
-        ulong[] asked = [.. differing.Where(static shard => !shard.IsFailed).Select(static shard => shard.Id)];
-        var replies = await fronts.Calls.AskEachAsync(asked, ChannelWords.Encode(ChannelWords.State, ChannelWords.Of(ChannelWords.Rules)));
+        var replies = await fronts.Calls.AskEachAsync(differing, ChannelWords.Encode(ChannelWords.State, ChannelWords.Of(ChannelWords.Rules)), fronts.Patience);
 
         // A shard that is down keeps the users that it had when it last answered.
         var byShard = _byShard.Where(known => Array.Exists(differing, shard => shard.Id == known.Key)).ToDictionary();
-        foreach (var (shard, reply) in asked.Zip(replies).Where(static answer => answer.Second is not null))
+        foreach (var (shard, reply) in replies.Where(static reply => reply.Bytes is not null))
         {
-            byShard[shard] = StateItem.Read(reply).ToDictionary(static user => user.Key, static user => UserRights.From(user.Value.Split('\n')), StringComparer.Ordinal);
+            byShard[shard.Id] = StateItem.Read(reply).ToDictionary(static user => user.Key, static user => UserRights.From(user.Value.Split('\n')), StringComparer.Ordinal);
         }
 
         _byShard = byShard;
-        _fetchedFor = replies.Count(static reply => reply is not null) == differing.Length ? differences : "?";
+        _fetchedFor = Array.TrueForAll(replies, static reply => reply.Bytes is not null) ? differences : "?";
     }
 }

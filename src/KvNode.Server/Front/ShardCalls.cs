@@ -1,13 +1,18 @@
 using System.Diagnostics;
-using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Shards;
+using KvNode.Server.Admin;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Front;
 
 /// <summary>Sends one of the <see cref="ChannelCommands"/> to a shard in the node's own name, on a channel of its own. Any thread.</summary>
-internal sealed class ShardCalls(Fronts fronts)
+internal sealed class ShardCalls(Fronts fronts) : IShardCalls
 {
     private const string Address = "balancer:0";
+
+    public IEnumerable<KnownShard> Others => fronts.Routes.Others;
+
+    public TimeSpan Patience => fronts.Patience;
 
     /// <returns>Null: the shard is down, or has not answered in time, or with an error.</returns>
     public async Task<byte[]?> AskAsync(ulong shard, byte[] command, TimeSpan? timeout = null) =>
@@ -54,19 +59,10 @@ internal sealed class ShardCalls(Fronts fronts)
         bool IsOver() => Stopwatch.GetElapsedTime(began) >= time || (!isProbe && fronts.Outages.IsDown(shard));
     }
 
+    /// <summary>For a client's command, which may also need the node's own shard.</summary>
     /// <inheritdoc cref="AskAsync"/>
-    public Task<byte[]?[]> AskEachAsync(IEnumerable<ulong> shards, byte[] command, TimeSpan? timeout = null) =>
-        Task.WhenAll(shards.Select(shard => AskAsync(shard, command, timeout)));
+    public Task<byte[]?[]> AskEachAsync(IEnumerable<ulong> shards, byte[] command) => Task.WhenAll(shards.Select(shard => AskAsync(shard, command)));
 
-    /// <inheritdoc cref="FrontStats.AskOtherShards"/>
-    public Task<ShardReport[]> AskForReportsAsync(string report, long count)
-    {
-        var command = ChannelWords.Encode(ChannelWords.Report, ChannelWords.Of(report), ChannelWords.Of((ulong)count));
-        return Task.WhenAll(fronts.Routes.Others.Select(async shard =>
-        {
-            var reply = shard.IsFailed ? null : await ExchangeAsync(shard.Id, command, Limits.ShardReportPatience, isProbe: false);
-            var words = reply is [(byte)'*', ..] ? ChannelWords.StringsIn(reply) : null;
-            return new ShardReport(fronts.Routes.NameOf(shard.Id), shard.Members.Length, words);
-        }));
-    }
+    public Task<ShardReply[]> AskEachAsync(IEnumerable<KnownShard> shards, byte[] command, TimeSpan timeout, bool triesFailed = false) =>
+        Task.WhenAll(shards.Select(async shard => new ShardReply(shard, shard.IsFailed && !triesFailed ? null : await AskAsync(shard.Id, command, timeout))));
 }

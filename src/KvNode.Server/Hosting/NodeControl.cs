@@ -101,6 +101,8 @@ internal sealed class NodeControl(
 
     public ClusterPause? ClusterPause { get; init; }
 
+    public IShardCalls? ShardCalls { get; set; }
+
     public ReplicaList Replicas { get; } = new();
 
     public Channels Channels => executor.Channels;

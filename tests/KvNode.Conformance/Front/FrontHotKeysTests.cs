@@ -51,5 +51,9 @@ public sealed class FrontHotKeysTests
         var result = At(front);
         Assert.Equal([("b", bytes)], result.ByBytes);
         Assert.Matches("^shard [0-9a-f]{16} does not answer", result.Missing.Single());
+
+        // The other commands for all shards name it too.
+        front.ExpectMatch("SLOWLOG RESET", "^-UNKNOWN the change may have missed these shards: [0-9a-f]{16}");
+        front.ExpectMatch("CLIENT PAUSE 1 WRITE", "^-UNKNOWN shard [0-9a-f]{16} does not answer");
     }
 }

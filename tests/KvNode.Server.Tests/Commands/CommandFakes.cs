@@ -109,6 +109,8 @@ internal sealed class FakeClient : IClientControl, ISubscriber, ITrackingOutput
 /// <summary>A node with settable facts.</summary>
 internal sealed class FakeNode : INodeControl
 {
+    public IShardCalls? ShardCalls { get; set; }
+
     public static NodeStatus OfLeader { get; } = new()
     {
         NodeId = 1,

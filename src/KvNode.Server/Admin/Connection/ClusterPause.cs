@@ -26,9 +26,6 @@ internal sealed class ClusterPause(IConsensusEngine engine, ClientPause pause, F
     /// <summary>Since its start, this node has heard whether the cluster is paused: from a member that knows, or as the leader from all that answer.</summary>
     public bool IsKnown => _known.Task.IsCompleted;
 
-    /// <summary>Has each other shard run <see cref="OrderAsync"/>, and returns the problems. Null: the node has no <c>--cluster-mode</c>.</summary>
-    public Func<long?, Task<string[]>>? OrderOtherShards { get; set; }
-
     /// <summary>Pauses all members, or ends their pause. A pause under way is not made shorter.</summary>
     /// <param name="milliseconds">Null: the pause ends.</param>
     /// <returns>A sentence for each member that has not confirmed it.</returns>

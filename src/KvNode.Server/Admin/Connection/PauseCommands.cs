@@ -11,6 +11,9 @@ namespace KvNode.Server.Admin;
 /// <summary>CLIENT PAUSE and CLIENT UNPAUSE. Each has a local form, and one that reaches all members, and from a balancer port all shards.</summary>
 internal static class PauseCommands
 {
+    /// <summary>ON THE WIRE: the order to another shard. Its reply is a string that names the members which have not confirmed, and is empty if all have.</summary>
+    public const string OfShard = "FRONT.PAUSE";
+
     public static MemberRelay PauseOfCluster { get; } = new(PausesCluster, PauseClusterAsync);
 
     public static MemberRelay UnpauseOfCluster { get; } = new(static (node, _, _) => node is INodeControl { ClusterPause: not null }, UnpauseClusterAsync);
@@ -46,6 +49,14 @@ internal static class PauseCommands
     {
         cx.Control.Pause.End();
         cx.Reply.Ok();
+    }
+
+    public static async ValueTask AnswerShardAsync(AsyncContext cx)
+    {
+        await SocketLoop.LeaveAsync();
+        _ = CommandNumbers.TryParse(cx.Args[1], out var milliseconds);
+        var problems = await cx.Control.ClusterPause!.OrderAsync(milliseconds > 0 ? milliseconds : null);
+        cx.Reply.Bulk(Encoding.UTF8.GetBytes(string.Join("; ", problems)));
     }
 
     /// <summary>A leader that has just lost its quorum counts too: its operator must not get the OK of a local pause.</summary>
@@ -84,9 +95,15 @@ internal static class PauseCommands
     {
         // A look at thousands of connections takes too long for a socket loop.
         await SocketLoop.LeaveAsync();
-        var pause = cx.Control.ClusterPause!;
-        var own = pause.OrderAsync(milliseconds);
-        var ofOtherShards = cx.Client.IsAtBalancerPort && pause.OrderOtherShards is { } order ? await order(milliseconds) : [];
-        return string.Join("; ", (await own).Concat(ofOtherShards));
+        var own = cx.Control.ClusterPause!.OrderAsync(milliseconds);
+        ShardReply[] shards = [];
+        if (cx.Client.IsAtBalancerPort && cx.Control.ShardCalls is { } calls)
+        {
+            var command = CommandArgs.Encode([Encoding.ASCII.GetBytes(OfShard), Encoding.ASCII.GetBytes($"{milliseconds ?? 0}")]);
+            shards = await calls.AskEachAsync(calls.Others, command, calls.Patience + (2 * Limits.PausePatienceMin), triesFailed: true);
+        }
+
+        var ofShards = shards.Select(static shard => shard.Bytes is null ? shard.Silence : ReplyReader.TextOf(shard.Bytes));
+        return string.Join("; ", (await own).Concat(ofShards.Where(static problem => problem.Length > 0)));
     }
 }

@@ -111,7 +111,7 @@ internal static class CommandLogCommands
             return;
         }
 
-        var shards = await ShardReports.AskAsync(cx.Node, ShardReports.SlowCommands, count);
+        var shards = await ShardReports.AskAsync(cx.Control, ShardReports.SlowCommands, count);
         IEnumerable<CommandLog.Entry> entries = WithNodes(cx.Control, cx.Node.Stats.SlowLog.Newest(count));
         if (shards.Length > 0)
         {
@@ -123,14 +123,14 @@ internal static class CommandLogCommands
     }
 
     /// <summary>An error would hide the other shards' entries just when the operator needs them. So the newest entry says what is missing.</summary>
-    private static CommandLog.Entry EntryForLack(ShardReport shard) => new(
-        Id: 0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), Amount: 0, [Encoding.ASCII.GetBytes($"(shard {shard.Name} does not answer, so its slow commands are missing)")],
+    private static CommandLog.Entry EntryForLack(ShardReply shard) => new(
+        Id: 0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), Amount: 0, [Encoding.ASCII.GetBytes($"({shard.Silence}, so its slow commands are missing)")],
         new CommandSource(CommandSource.NoAddress, Name: "", User: "", CommandSource.NoAddress));
 
     private static async ValueTask CountSlowOfAllShardsAsync(AsyncContext cx)
     {
         // A shard without a report has its EntryForLack.
-        var shards = await ShardReports.AskAsync(cx.Node, ShardReports.SlowLogLength);
+        var shards = await ShardReports.AskAsync(cx.Control, ShardReports.SlowLogLength);
         cx.Reply.Integer(cx.Node.Stats.SlowLog.Length + shards.Sum(static shard => shard.Words is [var length] ? BitConverter.ToInt32(length) : 1L));
     }
 

@@ -31,7 +31,7 @@ internal static class LatencyCommands
             [
                 Report("DOCTOR", 2, "", "Explains in words which events took long, and names the slowest and the latest slow write with their users.",
                     static (ref cx) => Explain(cx.Control, cx.Client.Info, shards: [], cx.Reply),
-                    static async cx => Explain(cx.Control, cx.Client, await ShardReports.AskAsync(cx.Node, ShardReports.NotableWrites), cx.Reply)),
+                    static async cx => Explain(cx.Control, cx.Client, await ShardReports.AskAsync(cx.Control, ShardReports.NotableWrites), cx.Reply)),
                 Report("GRAPH", 3, "event", "Draws the newest samples of an event.", Draw),
                 new LocalCommand("LATENCY|HISTOGRAM", -2, Anytime, "server", "Returns for each command how many calls took how long.", Histogram)
                 {
@@ -114,7 +114,7 @@ internal static class LatencyCommands
     }
 
     /// <param name="shards">The notable writes of the other shards.</param>
-    private static void Explain(INodeControl node, ClientInfo client, ShardReport[] shards, RespWriter reply)
+    private static void Explain(INodeControl node, ClientInfo client, ShardReply[] shards, RespWriter reply)
     {
         var stats = node.Stats;
         var latency = stats.Latency;
@@ -144,7 +144,7 @@ internal static class LatencyCommands
     }
 
     /// <summary>A slow write is a cause, and most other findings are its effects. So it comes first.</summary>
-    private static string DescribeWrites(INodeControl node, ShardReport[] shards)
+    private static string DescribeWrites(INodeControl node, ShardReply[] shards)
     {
         var own = CommandLogCommands.WithNodes(node, node.Stats.Latency.NotableWrites);
         var writes = own.Concat(shards.SelectMany(static shard => shard.Words ?? []).Select(CommandLog.Entry.Decode));
@@ -163,7 +163,7 @@ internal static class LatencyCommands
 
         foreach (var shard in shards.Where(static shard => shard.Words is null))
         {
-            _ = text.Append(CultureInfo.InvariantCulture, $"Some slow writes may be missing, because shard {shard.Name} does not answer.\n");
+            _ = text.Append(CultureInfo.InvariantCulture, $"Some slow writes may be missing, because {shard.Silence}.\n");
         }
 
         return text.ToString();

@@ -129,8 +129,8 @@ internal static class HotKeysCommands
 
     private static HotKeySource[] SourcesOf(AsyncContext cx)
     {
-        var feature = cx.Node.State.Feature<HotKeysFeature>();
-        return [.. feature.MembersOf(cx.Control), .. (cx.Client.IsAtBalancerPort ? feature.OtherShards?.Invoke() : null) ?? []];
+        var members = cx.Node.State.Feature<HotKeysFeature>().MembersOf(cx.Control);
+        return cx.Client.IsAtBalancerPort && cx.Control.ShardCalls is { } calls ? [.. members, .. ShardHotKeys.Others(calls)] : members;
     }
 
     /// <summary>The sources that answer, with their recordings. The command leaves the others out, and so does not wait for them twice.</summary>

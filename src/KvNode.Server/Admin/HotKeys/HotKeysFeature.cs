@@ -18,9 +18,6 @@ internal sealed class HotKeysFeature : IFeature
 
     public static CommandSpec[] Commands => HotKeysCommands.Table;
 
-    /// <summary>Null: the node has no <c>--cluster-mode</c>.</summary>
-    public Func<IEnumerable<HotKeySource>>? OtherShards { get; set; }
-
     public InfoSection[] InfoSections { get; } =
         [new("Hotkeys", static (to, host) => to.Add("hotkeys-tracking-active", host.Stats.HotKeys is null ? 0 : 1), IsDefault: false)];
 

@@ -41,7 +41,7 @@ internal sealed class MemberLoads
             }
             else
             {
-                loads.UncountedNodes += shard.Members;
+                loads.UncountedNodes += shard.Shard.Members.Length;
             }
         }
 

@@ -45,13 +45,13 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
         Row(State, 2, "kind. Returns a name and a value for each user or setting, or one for all functions.", DescribeStateAsync),
         Row(Counts, 2, "exact. Returns each database with its numbers of INFO keyspace.", CountKeysAsync),
         Row(Namespaces, 1, "Returns each namespace with its numbers of INFO namespaces.", DescribeNamespacesAsync),
-        Row(Report, 3, "name count. Returns one of the ShardReports.", ShardReports.AnswerAsync),
+        Row(ShardReports.Command, 3, "name count. Returns one of the ShardReports.", ShardReports.AnswerAsync),
         Row(Outcomes, 5, "link channel offset index. Fences a broken link, and returns the replies to a channel's last writes.", cx => LostWrites.AnswerAsync(services, cx)),
         Row(Mark, 1, "Returns the position of the messages after the session's subscriptions.", missed.MarkAsync),
         Row(Missed, 2, "position. Returns the messages for the session's subscriptions from there on.", missed.FindAsync),
         Row(Invalidate, 1, "Sends the session's client the invalidation of all keys.", InvalidateAll),
-        Row(HotKeys, 2, "request. Passes it to all members, and returns the sum of their hot keys.", ShardHotKeys.AnswerAsync),
-        Row(PauseWrites, 2, "milliseconds. Pauses the writes at all members, or ends that with 0. Returns the problems.", ShardPauses.AnswerAsync),
+        Row(ShardHotKeys.Command, 2, "request. Passes it to all members, and returns the sum of their hot keys.", ShardHotKeys.AnswerAsync),
+        Row(PauseCommands.OfShard, 2, "milliseconds. Pauses the writes at all members, or ends that with 0. Returns the problems.", PauseCommands.AnswerShardAsync),
     ];
 
     private static LocalCommand Row(string name, int arity, string summary, LocalHandler run) => new(name, arity, Hidden, "server", summary, run);

@@ -30,7 +30,8 @@ internal sealed record ScanPosition(byte[] Key, ScanProgress Progress)
 {
     public static void Write(RespWriter reply, ScanPosition? position) => WriteStrings(reply, position is null ? null : [position.Key, position.Progress.Encode()]);
 
-    public static ScanPosition? Read(ReadOnlySpan<byte> reply) => StringsIn(reply) is [var key, var progress] ? new ScanPosition(key, ScanProgress.Read(progress)) : null;
+    public static ScanPosition? Read(ReadOnlySpan<byte> reply) =>
+        ReplyReader.StringsIn(reply) is [var key, var progress] ? new ScanPosition(key, ScanProgress.Read(progress)) : null;
 
     public bool IsAfter(ReadOnlySpan<byte> key) => Key.AsSpan().SequenceCompareTo(key) > 0;
 }
@@ -50,7 +51,7 @@ internal readonly record struct StateItem(string Name, byte[] Value)
 
     /// <returns>The values by name, with one character for each byte.</returns>
     public static Dictionary<string, string> Read(ReadOnlySpan<byte> reply) =>
-        StringsIn(reply)!.Select(Encoding.Latin1.GetString).Chunk(2).ToDictionary(static pair => pair[0], static pair => pair[1], StringComparer.Ordinal);
+        ReplyReader.StringsIn(reply)!.Select(Encoding.Latin1.GetString).Chunk(2).ToDictionary(static pair => pair[0], static pair => pair[1], StringComparer.Ordinal);
 }
 
 /// <summary>One line of INFO keyspace. The reply of FRONT.COUNTS: <c>[ database, keys, expiring, average TTL, timed, ... ]</c>.</summary>
@@ -66,7 +67,7 @@ internal readonly record struct DatabaseCounts(int Database, KeyspaceCounts Coun
 
     public static DatabaseCounts[] Read(ReadOnlySpan<byte> reply)
     {
-        var lines = StringsIn(reply)!.Select(static word => (long)NumberIn(word)).Chunk(Fields);
+        var lines = ReplyReader.StringsIn(reply)!.Select(static word => (long)NumberIn(word)).Chunk(Fields);
         return [.. lines.Select(static line => new DatabaseCounts((int)line[0], new KeyspaceCounts(Keys: line[1], Expiring: line[2], AverageTtlMs: line[3], Timed: line[4])))];
     }
 }
@@ -80,7 +81,7 @@ internal static class NamespacesReply
         ((long[])[line.Keys, line.Bytes, line.MaxMemoryBytes, line.EvictedKeys, line.RefusedWrites, line.IsCounting ? 1 : 0])
         .Select(static number => Of((ulong)number)).Prepend(Of(line.Name)))]);
 
-    public static NamespaceLine[] Read(ReadOnlySpan<byte> reply) => [.. (StringsIn(reply) ?? []).Chunk(Fields).Select(static words =>
+    public static NamespaceLine[] Read(ReadOnlySpan<byte> reply) => [.. (ReplyReader.StringsIn(reply) ?? []).Chunk(Fields).Select(static words =>
     {
         var numbers = Array.ConvertAll(words[1..], static word => (long)NumberIn(word));
         return new NamespaceLine(Encoding.ASCII.GetString(words[0]), numbers[0], numbers[1], numbers[2], Policy: "", numbers[3], numbers[4], IsCounting: numbers[5] != 0);
@@ -95,7 +96,7 @@ internal static class OutcomesReply
 
     public static ChannelOutcomes Read(ReadOnlySpan<byte> reply)
     {
-        var words = StringsIn(reply)!;
+        var words = ReplyReader.StringsIn(reply)!;
         var replies = words.Skip(1).Chunk(2).ToDictionary(static pair => (long)NumberIn(pair[0]), static pair => pair[1]);
         return new ChannelOutcomes(replies, IsComplete: NumberIn(words[0]) == 1);
     }
@@ -119,5 +120,5 @@ internal sealed record MissedList(ulong End, List<(ulong Position, byte[] Push)>
         WriteStrings(reply, list is null ? null : [Of(list.End), .. list.Messages.SelectMany(static message => (byte[][])[Of(message.Position), message.Push])]);
 
     public static MissedList? Read(ReadOnlySpan<byte> reply) =>
-        StringsIn(reply) is [var end, .. var rest] ? new MissedList(NumberIn(end), [.. rest.Chunk(2).Select(static pair => (NumberIn(pair[0]), pair[1]))]) : null;
+        ReplyReader.StringsIn(reply) is [var end, .. var rest] ? new MissedList(NumberIn(end), [.. rest.Chunk(2).Select(static pair => (NumberIn(pair[0]), pair[1]))]) : null;
 }

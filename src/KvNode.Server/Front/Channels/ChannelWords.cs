@@ -24,13 +24,10 @@ internal static class ChannelWords
     public const string State = "FRONT.STATE";
     public const string Counts = "FRONT.COUNTS";
     public const string Namespaces = "FRONT.NAMESPACES";
-    public const string Report = "FRONT.REPORT";
     public const string Outcomes = "FRONT.OUTCOMES";
     public const string Mark = "FRONT.MARK";
     public const string Missed = "FRONT.MISSED";
     public const string Invalidate = "FRONT.INVALIDATE";
-    public const string HotKeys = "FRONT.HOTKEYS";
-    public const string PauseWrites = "FRONT.PAUSE";
 
     /// <summary>The words behind <see cref="State"/>.</summary>
     public const string Users = "users";
@@ -72,19 +69,5 @@ internal static class ChannelWords
         {
             reply.Bulks(strings);
         }
-    }
-
-    /// <returns>Null: the reply is null or an error.</returns>
-    public static byte[][]? StringsIn(ReadOnlySpan<byte> reply)
-    {
-        var reader = new ReplyReader(reply);
-        var count = reader.ReadArray();
-        var strings = count < 0 ? null : new byte[count][];
-        for (var i = 0; i < count; i++)
-        {
-            strings![i] = reader.ReadText().ToArray();
-        }
-
-        return strings;
     }
 }

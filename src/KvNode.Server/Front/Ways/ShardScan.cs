@@ -88,7 +88,7 @@ internal sealed class ShardScan(FrontParts front, PendingCommand command)
         var scan = new ReplyReader(ofScan);
         _ = scan.ReadArray();
         var isLast = scan.ReadText().SequenceEqual("0"u8);
-        var page = new ScanPage(ChannelWords.StringsIn(scan.Rest)!, ScanPosition.Read(ofTell));
+        var page = new ScanPage(ReplyReader.StringsIn(scan.Rest)!, ScanPosition.Read(ofTell));
         var hasAdvanced = page.End?.IsAfter(start.Key) ?? isLast;
         return hasAdvanced ? page : null;
     }
