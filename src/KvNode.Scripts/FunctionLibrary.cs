@@ -1,6 +1,7 @@
 using KvNode.Scripts.Execution;
 using KvNode.Scripts.Libraries;
 using KvNode.Scripts.Syntax;
+using KvNode.Scripts.Values;
 
 namespace KvNode.Scripts;
 
@@ -21,7 +22,7 @@ public sealed record LibraryFunction(string Name, byte[]? Description, ScriptFla
 /// <param name="Bytes">Memory used.</param>
 /// <param name="Defect">The interpreter is wrong: the exception, for the log.</param>
 public readonly record struct LibraryOutcome(
-    FunctionLibrary? Library, byte[] Error, long Steps = 0, long Bytes = 0, Exception? Defect = null);
+    FunctionLibrary? Library, byte[] Error, long Steps = 0, long Bytes = 0, Exception? Defect = null, bool IsOutOfBudget = false);
 
 /// <summary>A compiled library of functions. It never changes, so any number of threads can run it at the same time.</summary>
 /// <remarks>
@@ -97,7 +98,7 @@ public sealed class FunctionLibrary
     {
         // A stored library is loaded again at later cluster levels, and must have the same functions then.
         using var run = new ScriptRun(Environments.Of(settings).Functions, host, settings with { HasUnguardedMath = true }, "");
-        var problem = run.Load(main, out var defect);
+        var problem = run.Load(main, out var abort);
         LibraryFunction[] functions = [.. run.Machine.Functions.Select(static function =>
             new LibraryFunction(function.Name, function.Description?.Bytes, function.Flags))];
         problem = problem is not null ? "Error registering functions: " + problem
@@ -108,7 +109,8 @@ public sealed class FunctionLibrary
             problem is null ? [] : Script.ErrorOf(problem),
             run.Machine.StepsUsed,
             run.Machine.BytesUsed,
-            defect);
+            Defect: abort is BudgetException ? null : abort,
+            IsOutOfBudget: abort is BudgetException);
     }
 
     /// <summary>Returns what is wrong with it, or null.</summary>

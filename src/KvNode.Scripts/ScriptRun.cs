@@ -17,6 +17,7 @@ internal readonly ref struct ScriptRun
     private readonly ScriptEnvironment _environment;
     private readonly int _protocol;
     private readonly string _name;
+    private readonly string? _stepsOrigin;
     private readonly string? _bytesOrigin;
 
     /// <param name="environment">The globals.</param>
@@ -29,7 +30,8 @@ internal readonly ref struct ScriptRun
         _spare = null;
         _environment = environment;
         _protocol = settings.Protocol;
-        (_name, _bytesOrigin) = (name, settings.BytesOrigin);
+        _name = name;
+        (_stepsOrigin, _bytesOrigin) = (settings.StepsOrigin, settings.BytesOrigin);
         Machine.Begin(environment, host, settings);
     }
 
@@ -75,10 +77,10 @@ internal readonly ref struct ScriptRun
 
     /// <summary>Runs a library's source, so that <see cref="Machine.Functions"/> are known. Returns what went wrong, or null.</summary>
     /// <param name="library">The compiled source.</param>
-    /// <param name="defect">The exception if the interpreter is wrong.</param>
-    public string? Load(Closure library, out Exception? defect)
+    /// <param name="abort">A <see cref="BudgetException"/>, or the exception if the interpreter is wrong.</param>
+    public string? Load(Closure library, out Exception? abort)
     {
-        defect = null;
+        abort = null;
         Machine.IsLoading = true;
         try
         {
@@ -91,11 +93,12 @@ internal readonly ref struct ScriptRun
         }
         catch (BudgetException e)
         {
+            abort = e;
             return "ERR " + TextOf(e);
         }
         catch (Exception e) when (IsOurs(e))
         {
-            defect = e;
+            abort = e;
             return InternalError;
         }
     }
@@ -134,7 +137,7 @@ internal readonly ref struct ScriptRun
         return [.. TextOf(error), .. Encoding.Latin1.GetBytes($" script: {_name}, on {position.Chunk}:{position.Line}.")];
     }
 
-    private string TextOf(BudgetException e) => e.IsMemory && _bytesOrigin is not null ? $"script used more than {_bytesOrigin}" : e.Message;
+    private string TextOf(BudgetException e) => (e.IsMemory ? _bytesOrigin : _stepsOrigin) is { } origin ? $"script used more than {origin}" : e.Message;
 
     /// <summary>The text of an error as the client sees it. Redis puts the usual code before errors that are no tables.</summary>
     private static byte[] TextOf(LuaException error)

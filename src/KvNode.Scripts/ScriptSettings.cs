@@ -9,6 +9,9 @@ public readonly record struct ScriptSettings
     /// <summary>The memory of the script: all that it has allocated, without the garbage that was found.</summary>
     public required long BytesMax { get; init; }
 
+    /// <summary>Names <see cref="StepsMax"/> in the error; null: it is the setting <c>script-steps</c>.</summary>
+    public string? StepsOrigin { get; init; }
+
     /// <summary>Names <see cref="BytesMax"/> in the error; null: it is the setting <c>script-memory</c>.</summary>
     public string? BytesOrigin { get; init; }
 

@@ -40,7 +40,11 @@ public sealed class UserLoadTests(NodeFixture fixture) : IClassFixture<NodeFixtu
     [InlineData(1, "EVAL|while true do end|0")]
     [InlineData(1, "EVAL|for i = 1, 1e6 do redis.call('SET', 'a' .. i, i) end|0")]
     [InlineData(0, "INCRBY|a|x")]
+    [InlineData(1, "EVAL_RO|while true do end|0")]
+    [InlineData(1, "FUNCTION|LOAD|#!lua name=endless\nwhile true do end")]
     [InlineData(0, "NOPE")]
+    [InlineData(0, "NOPE|' needs more than words")]
+    [InlineData(0, "EVAL|return redis.error_reply('my script used more than its budget of jobs')|0")]
     public void OnlyRightsAndLimitsRefuse(int refused, string command)
     {
         using var admin = fixture.ConnectEmptied();
@@ -48,6 +52,23 @@ public sealed class UserLoadTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         using var client = LogIn(admin, user, "resetkeys", "~a*", "work-budget=1");
         Assert.True(client.Call([.. command.Split('|').Select(static word => (RespArgument)word)]).IsError);
         Assert.Equal(refused, LoadOf(admin, user)["refused"]);
+    }
+
+    [Fact]
+    public async Task ARefusalOfATransactionOrOfABlockedPopCountsOnce()
+    {
+        using var admin = fixture.ConnectEmptied();
+        using var client = LogIn(admin, "popper", "work-budget=1");
+        var waiting = Task.Run(() => client.Call("BZMPOP", "0", "1", "jobs", "MIN", "COUNT", "100000"), TestContext.Current.CancellationToken);
+        RedisServers.Until(() => admin.Call("INFO", "clients").Text.Contains("blocked_clients:1", StringComparison.Ordinal), static () => "the pop does not wait");
+        Assert.False(admin.Call("EVAL", "for i = 1, 50000 do redis.call('ZADD', 'jobs', i, i) end", "0").IsError);
+        Assert.True((await waiting).IsError);
+        Assert.Equal(1, LoadOf(admin, "popper")["refused"]);
+
+        Assert.Equal("+OK", client.Text("MULTI"));
+        Assert.Equal("+QUEUED", client.Text("ZPOPMIN", "jobs", "100000"));
+        Assert.True(client.Call("EXEC").IsError);
+        Assert.Equal(2, LoadOf(admin, "popper")["refused"]);
     }
 
     [Fact]

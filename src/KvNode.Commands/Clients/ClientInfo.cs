@@ -200,6 +200,9 @@ internal sealed class ClientInfo : IErrorCounter
         Load?.OfUser?.CountIfRefusal(text);
     }
 
+    /// <summary>For a refusal whose error has the code ERR: see <see cref="UserLoad.CountIfRefusal"/>.</summary>
+    public void CountRefusal() => Load?.OfUser?.CountRefusal();
+
     /// <summary>Its line of CLIENT LIST without the line feed, as Redis 7.0 writes it. The library fields at its end are 7.2's.</summary>
     /// <param name="ids">By default it has the ids that the client itself sees.</param>
     /// <param name="nameLengthMax">Longer names are cut.</param>

@@ -29,7 +29,7 @@ internal static class PrefixCommands
         Routing = new() { Crossing = Crossing.Prefixes },
     };
 
-    /// <summary>The error in the place of an empty list, if the prefix looks like a pattern.</summary>
+    /// <summary>The error in the place of an empty list, if the prefix looks like a pattern. ON THE WIRE: a front compares it.</summary>
     public static ReadOnlySpan<byte> StarError => "ERR no key begins with this prefix. A prefix is plain text and no pattern, so leave out the '*' at its end"u8;
 
     /// <summary>A prefix may be the word COUNT, so the number of the arguments tells whether there is one.</summary>

@@ -1,3 +1,4 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Keys.Level1;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
@@ -142,7 +143,7 @@ internal static class ScanCommands
 
             // A script that repeats the refused command must pay for each walk.
             ofWrite.Compute(budget.WorkMax / WorkMeter.StepPrice);
-            return cx.Reply.Refuse(budget.Refusal(command!, e, BudgetStep.Write));
+            return cx.Reply.Refuse(budget.Refusal(command!, e, BudgetStep.Write, ClientInfo.Behind(cx.Reply)));
         }
         finally
         {

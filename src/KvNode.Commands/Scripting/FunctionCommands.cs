@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
@@ -180,7 +181,7 @@ internal static class FunctionCommands
             return null;
         }
 
-        if (used?.AddSource(view, sha1, FunctionStore.SourceOf(view, name).Length) is { } refusal)
+        if (used?.AddSource(view, sha1, FunctionStore.SourceOf(view, name).Length, reply) is { } refusal)
         {
             reply.Error(refusal);
             return null;
@@ -217,14 +218,14 @@ internal static class FunctionCommands
     public static FunctionLibrary? Load(in WriteContext cx, ReadOnlySpan<byte> source, ref ScriptSettings budget, out byte[] error)
     {
         var used = cx.ScriptBudget?.Writes;
-        if (used?.AddSource(cx.Db, name: null, source.Length) is { } refusal)
+        if (used?.AddSource(cx.Db, name: null, source.Length, cx.Reply) is { } refusal)
         {
             error = refusal;
             return null;
         }
 
         var steps = budget.StepsMax;
-        var library = cx.State.Scripts.Load(source, ref budget, out error);
+        var library = cx.State.Scripts.Load(source, ref budget, out error, ClientInfo.Behind(cx.Reply));
         used?.Steps += steps - budget.StepsMax;
         return library;
     }

@@ -230,7 +230,7 @@ internal static class ScriptCommands
 
         // Some node may have to compile it again.
         view.Meter.AddExemptWork(source.Length);
-        var error = used?.AddSource(view, name.Text, source.Length) ?? (known ??= scripts.Compile(name, source)).Error;
+        var error = used?.AddSource(view, name.Text, source.Length, reply) ?? (known ??= scripts.Compile(name, source)).Error;
         if (error is null)
         {
             return known;

@@ -82,8 +82,9 @@ internal sealed class ScriptRunner : IFeature
     /// <summary>Loads a new library. Whether it may take so long depends on the settings at this place of the log, so no earlier result
     /// counts.</summary>
     /// <param name="budget">Gets what is left of it.</param>
+    /// <param name="client">The end of the budget counts as a refusal for its user.</param>
     /// <returns>Null when the source is wrong.</returns>
-    public FunctionLibrary? Load(ReadOnlySpan<byte> source, ref ScriptSettings budget, out byte[] error)
+    public FunctionLibrary? Load(ReadOnlySpan<byte> source, ref ScriptSettings budget, out byte[] error, ClientInfo? client = null)
     {
         var host = TakeHost();
         var outcome = FunctionLibrary.Load(source, host, budget);
@@ -92,6 +93,11 @@ internal sealed class ScriptRunner : IFeature
         if (outcome.Defect is { } defect)
         {
             DefectFound?.Invoke(defect);
+        }
+
+        if (outcome.IsOutOfBudget)
+        {
+            client?.CountRefusal();
         }
 
         error = outcome.Error;
@@ -143,7 +149,7 @@ internal sealed class ScriptRunner : IFeature
         catch (OverBudgetException e)
         {
             _ = _state.Table.TryFindRow(cx.Args, out var command);
-            cx.Reply.Error(budget.Refusal(command!, e, BudgetStep.Read));
+            cx.Reply.Error(budget.Refusal(command!, e, BudgetStep.Read, ClientInfo.Behind(cx.Reply)));
         }
         finally
         {
@@ -199,7 +205,7 @@ internal sealed class ScriptRunner : IFeature
         _state.Journal?.BeginScript(script);
         host.Caching = TrackedReads.CallerOf(reply);
         host.Caching?.BeginScript(view, keys);
-        var outcome = NameLimitOfUser(script.Run(host, keys, arguments, settings), ofCluster, user);
+        var outcome = script.Run(host, keys, arguments, settings);
         writes?.Meter.AddExemptWork(outcome.Steps * CommandLimits.ScriptStepLoad);
         used?.Steps += outcome.Steps;
         used?.Walked = host.Walked;
@@ -268,25 +274,14 @@ internal sealed class ScriptRunner : IFeature
         return false;
     }
 
-    /// <summary>The interpreter blames the setting, but the user's rule may have lowered it.</summary>
-    private static ScriptOutcome NameLimitOfUser(in ScriptOutcome outcome, ClusterSettings ofCluster, User user)
-    {
-        if (outcome.End != ScriptEnd.OutOfBudget || WorkBudget.StepsOf(ofCluster, user.Rights.WorkBudgetMs) == ofCluster.ScriptSteps)
-        {
-            return outcome;
-        }
-
-        var cause = $"(the user's rule work-budget={user.Rights.WorkBudgetMs} lowers script-steps)";
-        var text = Encoding.Latin1.GetString(outcome.Reply).Replace("(the setting script-steps)", cause, StringComparison.Ordinal);
-        return outcome with { Reply = Encoding.Latin1.GetBytes(text) };
-    }
-
     private static ScriptSettings SettingsOf(ClusterSettings ofCluster, User user, MemoryBound memory, ScriptUse? used, int level, int seed)
     {
         var isFirstLevel = level < Since.Redis74Replies;
+        var steps = WorkBudget.StepsOf(ofCluster, user.Rights.WorkBudgetMs);
         var settings = memory.Limit(ofCluster.ForScripts with
         {
-            StepsMax = WorkBudget.StepsOf(ofCluster, user.Rights.WorkBudgetMs),
+            StepsMax = steps,
+            StepsOrigin = steps == ofCluster.ScriptSteps ? null : $"its budget of steps (the user's rule work-budget={user.Rights.WorkBudgetMs} lowers script-steps)",
             HasUnguardedMath = isFirstLevel,
             FindsGarbage = !isFirstLevel,
             FollowsRedis70 = isFirstLevel,
@@ -308,6 +303,11 @@ internal sealed class ScriptRunner : IFeature
         host.Caching?.EndScript(host.HasRead);
         host.Caching = null;
         var overBudget = host.OverBudget;
+        if (overBudget is null && outcome.End == ScriptEnd.OutOfBudget)
+        {
+            host.Watch.Client?.CountRefusal();
+        }
+
         host.Watch.End(args, overBudget is null ? outcome.Reply : default);
         GiveBack(host);
         if (overBudget is not null)

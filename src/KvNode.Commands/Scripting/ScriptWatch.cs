@@ -92,6 +92,7 @@ internal sealed class ScriptWatch(ClusterState state)
     {
         if (_client is not null)
         {
+            _client.CountRefusal();
             AddDenial(_client, denial, AccessLog.SubjectOf(denial, command, args, at));
         }
     }

@@ -27,11 +27,12 @@ internal sealed class UserLoad
 
     public void CountRefusal() => Interlocked.Increment(ref _refused);
 
-    /// <summary>Counts an error reply if rights, space or a budget have refused the command. A client's own mistake, such as WRONGTYPE, is no refusal.</summary>
+    /// <summary>Counts an error reply whose code says that rights or space have refused the command. A client's own mistake, such as WRONGTYPE, is no refusal.</summary>
+    /// <remarks>The refusals by a budget, and those of a script's commands by rights, have the code ERR. So their writers call <see cref="CountRefusal"/>.</remarks>
     /// <param name="text">The error without its <c>-</c>.</param>
     public void CountIfRefusal(ReadOnlySpan<byte> text)
     {
-        if (text.StartsWith("NOPERM "u8) || text.StartsWith("OOM "u8) || text.StartsWith("ERR ACL failure in script"u8) || IsOverBudget(text))
+        if (text.StartsWith("NOPERM "u8) || text.StartsWith("OOM "u8))
         {
             CountRefusal();
         }
@@ -45,10 +46,6 @@ internal sealed class UserLoad
         _ = Interlocked.Exchange(ref _bytesOut, 0);
         _ = Interlocked.Exchange(ref _refused, 0);
     }
-
-    // These errors have no code of their own.
-    private static bool IsOverBudget(ReadOnlySpan<byte> text) =>
-        text.IndexOf("' needs more work than "u8) >= 0 || text.IndexOf("' needs more than "u8) >= 0 || text.IndexOf("script used more than its budget of "u8) >= 0;
 }
 
 /// <summary>One line of INFO users.</summary>

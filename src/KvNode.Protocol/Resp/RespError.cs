@@ -111,6 +111,9 @@ internal static class RespError
 
     public static ReadOnlySpan<byte> ReadOnlyReplica => "READONLY You can't write against a read only replica."u8;
 
+    /// <summary>The reply is this very error. The text must be the writer's own constant, which is ON THE WIRE if another node writes it.</summary>
+    public static bool Is(ReadOnlySpan<byte> reply, ReadOnlySpan<byte> text) => reply is [(byte)'-', .. var written, _, _] && written.SequenceEqual(text);
+
     // Transactions.
 
     /// <summary>EXEC itself was refused.</summary>

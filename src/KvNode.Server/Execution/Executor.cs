@@ -476,7 +476,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         Stats.HotKeys?.EndWrite(command, args, replies, replyBytes: 0);
         var sent = RunAsCommands.SentBy(command, ref args);
         _ = Interlocked.Add(ref sent.Stats.Failed, replies.Writer.Client is null ? 0 : 1);
-        return budget.Refusal(sent, cause, step);
+        return budget.Refusal(sent, cause, step, replies.Batch?.Runs[replies.Run].Sink.Waiter ?? ClientInfo.Behind(replies.Writer));
     }
 
     private void Write(

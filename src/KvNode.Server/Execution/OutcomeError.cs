@@ -83,7 +83,7 @@ internal static class OutcomeError
 
     /// <summary>The reply says that the command was not executed, and that another leader may do it.</summary>
     public static bool IsPostponed(ReadOnlySpan<byte> reply) =>
-        reply.StartsWith("-TRYAGAIN "u8) || (reply is [(byte)'-', .. var text, _, _] && text.SequenceEqual(NoLeaderInTime));
+        reply.StartsWith("-TRYAGAIN "u8) || RespError.Is(reply, NoLeaderInTime);
 
     /// <summary>The reply says that this node cannot serve the client now.</summary>
     public static bool IsUnavailable(ReadOnlySpan<byte> reply) =>

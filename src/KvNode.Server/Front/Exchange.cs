@@ -216,7 +216,9 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
         }
 
         var reworded = channels.Failures.Translate(pipeline[index].Shard, error);
-        if (leadingError is not null && reply.StartsWith("-EXECABORT "u8))
+        var isAborted = reply.StartsWith("-EXECABORT "u8);
+        pipeline[index].IsAbortedAsOwnerless = isAborted && FrontErrors.IsOwnerless(error);
+        if (leadingError is not null && isAborted)
         {
             // The front has said QUEUED, so the client learns the cause only now.
             pipeline.Answer(index, [.. "-EXECABORT Transaction discarded because of: "u8, .. (reworded ?? leadingError).AsSpan(1)]);

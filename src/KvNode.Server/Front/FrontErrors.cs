@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 
@@ -23,6 +24,9 @@ internal static class FrontErrors
 
     public const string Silence = "it is silent";
 
+    private static readonly byte[] NoOwner = Encoding.ASCII.GetBytes(ShardCheck.NoOwner);
+    private static readonly byte[] NoOwnerAtExec = RespError.ExecRefused([(byte)'-', .. NoOwner]);
+
     /// <summary>In place of an error, for a <see cref="Request.IsPublish"/>.</summary>
     public static ReadOnlySpan<byte> NoReceivers => ":0\r\n"u8;
 
@@ -39,7 +43,7 @@ internal static class FrontErrors
             return $"RETRY Shard {shard}: {ReasonIn(error)}";
         }
 
-        if (error.StartsWith("-CLUSTERDOWN Hash slot not served"u8))
+        if (RespError.Is(error, NoOwner))
         {
             return Ownerless;
         }
@@ -57,6 +61,9 @@ internal static class FrontErrors
     public static bool IsMoved(ReadOnlySpan<byte> reply) => reply.StartsWith("-MOVED "u8);
 
     public static bool IsNoScript(ReadOnlySpan<byte> reply) => reply.StartsWith("-NOSCRIPT "u8);
+
+    /// <summary>The shard knows no owner of the slot of a command, or of a transaction.</summary>
+    public static bool IsOwnerless(ReadOnlySpan<byte> error) => RespError.Is(error, NoOwner) || RespError.Is(error, NoOwnerAtExec);
 
     /// <summary>The shard has not run the command, and the front should send it again.</summary>
     public static bool IsRefusal(ReadOnlySpan<byte> reply) => IsMoved(reply) || reply.StartsWith(ShardCheck.AnchoredError) || reply.StartsWith(RunOrder.Again);

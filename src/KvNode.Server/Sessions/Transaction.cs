@@ -305,6 +305,7 @@ internal sealed class Transaction(
             var rehearsal = await connection.RunAsync(isSlow: true, Rehearse);
             if (rehearsal.Refusal is { } refusal)
             {
+                client.Info.CountRefusal();
                 return reply.Refuse(refusal);
             }
 

@@ -217,7 +217,7 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
         {
             before.Undo(stats: null);
             reply.Reset();
-            reply.Error(before.Budget.Refusal(command, e, BudgetStep.Write));
+            reply.Error(before.Budget.Refusal(command, e, BudgetStep.Write, client: null));
         }
     }
 

@@ -1,3 +1,4 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;
@@ -51,11 +52,13 @@ internal sealed class ScriptUse
 
     /// <summary>Counts a source that is about to be compiled. A node that has compiled it before counts it too: all nodes refuse the same.</summary>
     /// <param name="name">Its SHA-1, to count it once. Null: it is compiled each time.</param>
+    /// <param name="reply">The end of the steps counts as a refusal for its client.</param>
     /// <returns>Null, or the error.</returns>
-    public byte[]? AddSource(KeyspaceView view, string? name, int bytes)
+    public byte[]? AddSource(KeyspaceView view, string? name, int bytes, RespWriter reply)
     {
         if (Steps >= ClusterSettings.In(view).ForScripts.StepsMax)
         {
+            ClientInfo.Behind(reply)?.CountRefusal();
             return "ERR script used more than its budget of steps (the setting script-steps)"u8.ToArray();
         }
 

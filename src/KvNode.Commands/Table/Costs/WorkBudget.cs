@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Storage;
 
@@ -33,8 +34,10 @@ internal readonly record struct WorkBudget(long Milliseconds, MemoryBound Memory
 
     /// <summary>The error for a command that has met the end of the budget.</summary>
     /// <param name="step">The kind of step that the budget was for.</param>
-    public byte[] Refusal(CommandSpec command, OverBudgetException cause, BudgetStep step)
+    /// <param name="client">The refusal counts for its user. Null: the client is at another node, or the caller counts.</param>
+    public byte[] Refusal(CommandSpec command, OverBudgetException cause, BudgetStep step, ClientInfo? client)
     {
+        client?.CountRefusal();
         var code = step == BudgetStep.Transaction ? "EXECABORT Transaction discarded because of:" : "ERR";
         var what = cause.IsMemory ? $"more than the {BytesMax} bytes of memory" : "more work than";
         var (source, remedy) = IsOfUser ? ("the user's rule", "the rule with ACL SETUSER") : ("the setting", "the setting with CONFIG SET");

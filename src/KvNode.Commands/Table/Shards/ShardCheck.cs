@@ -38,8 +38,14 @@ internal struct ShardCheck
 
     public static ReadOnlySpan<byte> CrossSlotInScript => "ERR Script attempted to access keys that do not hash to the same slot"u8;
 
-    /// <summary>The beginning of the error that stands for MOVED with an anchored key. A client of Redis Cluster would compute another slot for that key.</summary>
-    public static ReadOnlySpan<byte> AnchoredError => "-ANCHORED The shard at "u8;
+    /// <summary>The code of the error that stands for MOVED with an anchored key. A client of Redis Cluster would compute another slot for that key.</summary>
+    public static ReadOnlySpan<byte> AnchoredError => "-ANCHORED "u8;
+
+    /// <summary>The words of that error before the address of the anchor shard.</summary>
+    public const string AnchoredStart = "ANCHORED The shard at ";
+
+    /// <summary>Redis's error for a slot without an owner. ON THE WIRE: a front compares it.</summary>
+    public const string NoOwner = "CLUSTERDOWN Hash slot not served";
 
     /// <inheritdoc cref="CallKeys.Slot"/>
     public readonly int? Slot => _keys.Slot;
@@ -190,11 +196,11 @@ internal struct ShardCheck
     {
         if (table.AddressOf(table.OwnerOf(slot)) is not { } address)
         {
-            return "CLUSTERDOWN Hash slot not served";
+            return NoOwner;
         }
 
         return slot == ClusterSlots.Anchor
-            ? $"ANCHORED The shard at {address} has the keys outside spread-keys. Use the balancer port, which reaches all shards"
+            ? $"{AnchoredStart}{address} has the keys outside spread-keys. Use the balancer port, which reaches all shards"
             : $"MOVED {slot} {ShardMember.WithoutBrackets(address)}";
     }
 }

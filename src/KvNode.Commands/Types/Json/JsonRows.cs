@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
@@ -91,7 +92,7 @@ internal static class JsonRows
         catch (OverBudgetException e) when (meter != cx.Db.Meter)
         {
             cx.Reply.Truncate(replyAt);
-            cx.Reply.Error(budget.Refusal(row, e, BudgetStep.Read));
+            cx.Reply.Error(budget.Refusal(row, e, BudgetStep.Read, ClientInfo.Behind(cx.Reply)));
         }
     }
 

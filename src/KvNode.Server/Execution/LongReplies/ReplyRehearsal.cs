@@ -66,7 +66,7 @@ internal sealed class ReplyRehearsal(Executor executor, int protocol, int memory
         }
         catch (OverBudgetException e)
         {
-            Refusal = budget.Refusal(read, e, BudgetStep.Transaction);
+            Refusal = budget.Refusal(read, e, BudgetStep.Transaction, client: null);
         }
         catch (ReplyTooLargeException)
         {

@@ -61,4 +61,7 @@ internal struct Request()
 
     /// <summary>Its reply is an error that says that it has had no effect. That is final, also if a request before it is sent again.</summary>
     public bool HasFailed { get; set; }
+
+    /// <summary>Its shard has aborted the transaction, because it knows no owner of the slot.</summary>
+    public bool IsAbortedAsOwnerless { get; set; }
 }

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
@@ -90,7 +91,7 @@ internal sealed class AllSlots(FrontParts front)
         }
 
         // Another shard may have keys with the star.
-        static bool HasNoKeys(byte[] reply) => reply is [(byte)'-', ..] && reply.AsSpan(1).StartsWith(PrefixCommands.StarError);
+        static bool HasNoKeys(byte[] reply) => RespError.Is(reply, PrefixCommands.StarError);
     }
 
     /// <summary>Each shard draws a key, and the front one of these. The keys are spread evenly over the slots, so a shard counts by its slots.

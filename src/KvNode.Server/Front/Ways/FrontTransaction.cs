@@ -245,8 +245,9 @@ internal sealed class FrontTransaction(FrontParts front)
             front.Exchange.Send(pipeline, 0, channel);
             channel.Flush();
             await front.Exchange.CollectAsync(pipeline, 0, 1, emits);
-            if (IsAbortedByRemovedShard(pipeline.ReplyOf(0).Span))
+            if (pipeline[0].IsAbortedAsOwnerless)
             {
+                // A removed shard knows no owner of the watched slot, so it cannot answer MOVED.
                 pipeline[0].Fate = Fate.Refused;
             }
         }
@@ -264,9 +265,6 @@ internal sealed class FrontTransaction(FrontParts front)
             front.Output.Reply(reply.Written);
         }
     }
-
-    /// <summary>A removed shard knows no owner of the watched slot, so it cannot answer MOVED.</summary>
-    private static bool IsAbortedByRemovedShard(ReadOnlySpan<byte> reply) => reply.StartsWith("-EXECABORT "u8) && reply.EndsWith(" Hash slot not served\r\n"u8);
 
     /// <summary>A SELECT within the transaction has changed the session that ran it, and must change the client's own too.</summary>
     private void FollowSelect(Pipeline executed)

@@ -33,8 +33,6 @@ internal sealed class PutBackTarget(ServerAddress address) : IDisposable
     private const int RedirectionsWithoutPause = 3;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
-    private static readonly string AnchoredStart = Encoding.ASCII.GetString(ShardCheck.AnchoredError[1..]);
-
     private readonly Dictionary<ServerAddress, (RespClient Client, int Database)> _connections = [];
     private readonly ServerAddress?[] _owners = new ServerAddress?[ClusterSlots.Count];
     private long _clockLeadMs;
@@ -217,7 +215,7 @@ internal sealed class PutBackTarget(ServerAddress address) : IDisposable
     /// <summary>The address of the anchor shard, or of the leader.</summary>
     private static ServerAddress? NodeNamedIn(string error)
     {
-        var start = Array.Find([AnchoredStart, "TRY "], start => error.StartsWith(start, StringComparison.Ordinal));
+        var start = Array.Find([ShardCheck.AnchoredStart, "TRY "], start => error.StartsWith(start, StringComparison.Ordinal));
         return start is null ? null : ServerAddress.Parse(error[start.Length..].Split(' ')[0]);
     }
 
