@@ -152,6 +152,35 @@ public sealed class FrontFaultTests : IDisposable
         });
     }
 
+    /// <summary>The client names no library, so it has the shortest bound. The link to a frozen leader ends only a little before that.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AnElectionGivesAPipelineNoError(bool isFrozen)
+    {
+        Start(members: 3);
+        var attempt = 0;
+        BusyMachine.RequireInTime(() =>
+        {
+            using var client = FrontLoad.Connect(_sharded[0].Nodes[0]);
+            var (leader, key) = (_sharded[1].WaitForLeader(), $"{{bar}}{++attempt}");
+            _sharded.WaitUntil(() => !client.Call("SET", key, 0).IsError, "no key");
+            Assert.Equal("+OK", client.Text("CLIENT", "SETINFO", "LIB-NAME", ""));
+            (isFrozen ? (Action)leader.Pause : leader.Kill9)();
+            var clock = Stopwatch.StartNew();
+            client.SendRaw(Encoding.ASCII.GetBytes($"INCR {{b}}{attempt}\r\nINCR {key}\r\n"));
+            client.Flush();
+            var (replies, time) = ($"{client.Read()} {client.Read()}", clock.Elapsed);
+            Console.WriteLine($"{replies} after {time.TotalMilliseconds:f0} ms");
+            Heal();
+
+            // On a slow machine the election outlasts the bound, and the error is right.
+            var bound = TimeSpan.FromSeconds(2.45);
+            Assert.True(replies == ":1 :1" || time > bound, replies);
+            return [new MeasuredTime("a pipeline during an election", time, bound)];
+        });
+    }
+
     [Fact]
     public void ClientsThatReadNothingHoldUpNoListing()
     {

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Protocol.Resp;
@@ -23,6 +22,8 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     // Null for most clients, who neither subscribe nor cache.
     private LostChannels? _lost;
 
+    private WaitRules _waits = new(ReceivedMsOf(session));
+
     public SocketLoop Loop => alarm.Loop;
 
     /// <summary>Null: no blocked command is in flight.</summary>
@@ -35,10 +36,17 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
 
     public ShardFailures Failures => field ??= new ShardFailures(fronts, session, own, this, output, alarm);
 
-    public ClientStalls Stalls { get; } = new(session);
+    public ref WaitRules Waits => ref _waits;
+
+    /// <summary>The client has closed after a long wait. A dismissed client still waits for its replies.</summary>
+    public bool HasClientGivenUp => Waits.HasStalled(Environment.TickCount64)
+        && ((session.Info.Ended.IsCancellationRequested && !session.Connection.IsDismissed) || session.Connection.Socket?.HasPeerEndedByNow() == true);
 
     /// <summary>Any thread; about.</summary>
     public long HeldBytes => _all.Sum(static channel => channel.End.HeldBytes);
+
+    /// <summary>The time at which the kernel got the client's last bytes. It costs a system call.</summary>
+    public static long ReceivedMsOf(Session session) => Environment.TickCount64 - (long)(session.Connection.Socket?.SinceLastBytes.TotalMilliseconds ?? 0);
 
     /// <summary>The channel for the next command.</summary>
     /// <returns>Null: <see cref="OpenAsync"/> must make one.</returns>
@@ -68,26 +76,27 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
 
         CloseAll(earlier => earlier.Shard == shard && earlier.Purpose == purpose);
         var channel = new ShardChannel(shard, purpose, alarm);
-        var began = Stopwatch.GetTimestamp();
+        var beganMs = Environment.TickCount64;
         while (!fronts.TryOpen(channel, alarm.Loop, session.Connection.Socket, session.Info.RemoteAddress, session.Info.LocalAddress))
         {
-            if (fronts.Outages.IsDown(shard) || Stopwatch.GetElapsedTime(began) > fronts.Patience + ProbeTime)
+            if (fronts.Outages.IsDown(shard) || Environment.TickCount64 - beganMs > fronts.PatienceMs + FrontLimits.ProbeMilliseconds)
             {
                 return null;
             }
 
             var attempt = fronts.Links.ConnectAsync(shard, alarm.Loop);
-            var hasEnded = await TryWaitAsync(attempt.WaitAsync(ProbeTime), shard) && attempt.IsCompleted;
-            var hasFailed = hasEnded && await attempt is not null;
-            if (hasFailed || !hasEnded)
-            {
-                fronts.Outages.Suspect(shard, Stopwatch.GetElapsedTime(began));
-            }
-
-            // In an election some member takes the call.
-            if ((hasFailed && Stalls.RisksRepeat) || (triesOnce && (hasFailed || !hasEnded)) || Failures.GivesUp(shard))
+            if (!await TryWaitAsync(attempt.WaitAsync(ProbeTime), shard))
             {
                 return null;
+            }
+
+            if (!attempt.IsCompleted || await attempt is not null)
+            {
+                fronts.Outages.Suspect(shard, Environment.TickCount64 - beganMs);
+                if (triesOnce)
+                {
+                    return null;
+                }
             }
 
             if (Find(shard, purpose) is { } resumed)
@@ -229,17 +238,30 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
         }
     }
 
-    /// <summary>Waits for a task that needs a shard.</summary>
+    /// <summary>Waits for a task that needs these shards.</summary>
     /// <returns>False: the front <see cref="ShardFailures.GivesUp"/> before its end.</returns>
-    public async ValueTask<bool> TryWaitAsync(Task task, ulong shard)
+    public async ValueTask<bool> TryWaitAsync(Task task, params ulong[] shards)
     {
         alarm.SetAfter(task);
-        while (!task.IsCompleted && !Failures.GivesUp(shard))
+        while (!task.IsCompleted && !Failures.GivesUp(shards))
         {
             await PauseAsync(awaited: null);
         }
 
         return task.IsCompleted;
+    }
+
+    /// <summary>Pauses before a request's next attempt.</summary>
+    /// <returns>False: its time is over.</returns>
+    public async ValueTask<bool> TryRepeatAsync()
+    {
+        var pauseMs = Waits.Repeat(Environment.TickCount64, fronts.PatienceMs, isBlocked: Blocked is not null);
+        if (pauseMs > 0)
+        {
+            await WaitAsync(Task.Delay(pauseMs.Value));
+        }
+
+        return pauseMs is not null;
     }
 
     /// <summary>Waits for the task's end, and leaves its outcome to the caller.</summary>

@@ -129,13 +129,17 @@ internal sealed class ClientFront : IFront
         else
         {
             _isReading = true;
+            front.Channels.Failures.IsIdle = true;
             _reading.GetAwaiter().UnsafeOnCompleted(_noteRead!);
             while (_isReading)
             {
                 await front.Channels.PauseAsync(awaited: null, isIdle: true);
             }
 
-            front.Channels.Stalls.Restart(_arrivedMs);
+            // The commands of a client that has closed may have lain unread while this node was frozen.
+            var hasClosed = front.Session.Connection.Socket is { HasPeerEnded: true };
+            front.Channels.Waits = new WaitRules(hasClosed ? ClientChannels.ReceivedMsOf(front.Session) : _arrivedMs);
+            front.Channels.Failures.IsIdle = false;
         }
 
         return await _reading;

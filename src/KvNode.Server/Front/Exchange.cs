@@ -45,8 +45,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             }
 
             lastShard = shard;
-            var isDown = channels.Failures.MayBeDown(shard) && (IsTieBreaker(pipeline, i) || await channels.Failures.IsDownAsync(pipeline[i]));
-            var channel = isDown ? null : last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard, IsTieBreaker(pipeline, i));
+            var channel = IsDown(pipeline, i) ? null : last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard, IsTieBreaker(pipeline, i));
             if (channel is null && channels.Blocked is { IsRepeated: true })
             {
                 throw new FrontClosedException("the shard of its blocked command has gone");
@@ -66,15 +65,15 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
     }
 
     /// <summary>Sends a request on a channel of the caller's choice, who flushes it.</summary>
-    /// <exception cref="FrontClosedException">It is a write, and the client <see cref="ClientStalls.HasGivenUp"/>.</exception>
+    /// <exception cref="FrontClosedException">It is a write, and <see cref="ClientChannels.HasClientGivenUp"/>.</exception>
     public void Send(Pipeline pipeline, int index, ShardChannel channel)
     {
-        if (pipeline[index].IsWrite && channels.Stalls.HasGivenUp)
+        if (pipeline[index].IsWrite && channels.HasClientGivenUp)
         {
             throw new FrontClosedException("it has closed after a long wait, and may have sent its writes again");
         }
 
-        channels.Stalls.NoteSent(pipeline[index].IsLogged);
+        channels.Waits.HasWrite |= pipeline[index].IsLogged;
         channels.FollowDatabase(channel);
         pipeline.Send(index, channel);
         if (channel.Shard != ShardRoutes.Own)
@@ -171,6 +170,15 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
         }
 
         return used;
+    }
+
+    private bool IsDown(Pipeline pipeline, int index)
+    {
+        // A worker expects its blocking command to wait, and many end at an error. So it still goes to a member that has no leader.
+        var request = pipeline[index];
+        var needsShard = (request.Slot != Request.NoSlot || request.IsForShard) && channels.Blocked is null;
+        return channels.Failures.IsDown(request.Shard, isRead: !request.IsWrite, needsShard)
+            || (fronts.Outages.Find(request.Shard) is { DownAtMs: < long.MaxValue } && IsTieBreaker(pipeline, index));
     }
 
     private static bool IsTieBreaker(Pipeline pipeline, int index) => pipeline[index].IsPlainRead && ClientLibraries.IsTieBreaker(pipeline.ArgsOf(index));

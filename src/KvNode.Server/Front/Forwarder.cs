@@ -10,12 +10,13 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     public async ValueTask RunAsync(Pipeline pipeline, bool emits)
     {
-        Patience? patience = null;
         var triedEnd = 0;
         var sentEnd = 0;
+        foreach (var request in pipeline.Requests)
+        {
+            channels.Waits.HasWrite |= request.IsLogged;
+        }
 
-        // A write that began just before its client's timeout would run twice too.
-        channels.Stalls.NoteSent(HasWrite(pipeline));
         for (var next = 0; FindChannelLacking(pipeline, ref next) is { } shard;)
         {
             _ = await channels.OpenAsync(shard);
@@ -43,20 +44,10 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
 
             sentEnd = Math.Max(sentEnd, end);
             await exchange.SendAsync(pipeline, first, end);
-            if (channels.Blocked is not null)
-            {
-                // A worker may wait for hours between two failures.
-                patience?.Pause();
-            }
-
             await exchange.CollectAsync(pipeline, first, end, emits);
-            if (AreAnswered(pipeline, first, end))
+            if (!AreAnswered(pipeline, first, end))
             {
-                patience = null;
-            }
-            else
-            {
-                await SettleAsync(pipeline, first, end, patience ??= new Patience(channels, fronts.Patience));
+                await SettleAsync(pipeline, first, end);
             }
 
             first = SkipAnswered(pipeline, first);
@@ -69,19 +60,6 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
                 }
             }
         }
-    }
-
-    private static bool HasWrite(Pipeline pipeline)
-    {
-        foreach (ref var request in pipeline.Requests)
-        {
-            if (request.IsLogged)
-            {
-                return true;
-            }
-        }
-
-        return false;
     }
 
     private static bool AreAnswered(Pipeline pipeline, int first, int end)
@@ -100,15 +78,15 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
     /// <returns>The index of the first request without a reply.</returns>
     private int SkipAnswered(Pipeline pipeline, int first)
     {
-        var (next, hasWritten) = (first, false);
-        for (; next < pipeline.Count && pipeline[next].Fate == Fate.Answered; next++)
+        var next = first;
+        while (next < pipeline.Count && pipeline[next].Fate == Fate.Answered)
         {
-            hasWritten |= pipeline[next] is { IsLogged: true, HasFailed: false };
+            next++;
         }
 
         if (next > first)
         {
-            channels.Stalls.NoteProgress(hasWritten);
+            channels.Waits.Advance(Environment.TickCount64);
         }
 
         return next;
@@ -145,10 +123,10 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
     }
 
     /// <summary>Leaves each request of the run answered or unsent.</summary>
-    private async ValueTask SettleAsync(Pipeline pipeline, int first, int end, Patience patience)
+    private async ValueTask SettleAsync(Pipeline pipeline, int first, int end)
     {
         await ScriptCopies.BringMissingAsync(fronts, channels, pipeline, first, end);
-        var mayRepeat = RunRules.Settle(pipeline.Requests[first..end]) && await patience.TryRepeatAsync();
+        var mayRepeat = RunRules.Settle(pipeline.Requests[first..end]) && await channels.TryRepeatAsync();
         channels.Blocked?.IsRepeated = true;
         if (channels.Blocked?.FixedCommand is { } command)
         {

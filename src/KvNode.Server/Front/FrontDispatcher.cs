@@ -288,7 +288,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             _ => _node.RunAsync(command),
         });
         front.Exchange.ReleaseMessages();
-        front.Channels.Stalls.NoteProgress(hasWritten: false);
+        front.Channels.Waits.Advance(Environment.TickCount64);
         _alone = null;
     }
 
@@ -296,7 +296,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     {
         if (!await ScriptCopies.TryAnswerAsync(front, command))
         {
-            await front.Channels.WaitAsync(ScriptCopies.SpreadAsync(front.Fronts, command));
+            _ = await front.Channels.TryWaitAsync(ScriptCopies.SpreadAsync(front.Fronts, command), front.Routes.All);
             await _node.RunAsync(command);
         }
     }

@@ -95,7 +95,7 @@ internal sealed class FrontGate(FrontParts front)
 
         if (_client.IsLoggedIn && !front.Fronts.Users.AreEqual)
         {
-            await front.Channels.WaitAsync(front.Fronts.Users.RefreshAsync());
+            _ = await front.Channels.TryWaitAsync(front.Fronts.Users.RefreshAsync(), front.Routes.All);
         }
 
         HasCaughtUp = true;

@@ -18,14 +18,14 @@ internal static class FrontLimits
     /// <summary>The memory of a queued command, a request or a subscription, beside its bytes.</summary>
     public const int QueuedCommandBytes = 96;
 
-    /// <summary>Each end of a link sends something within so many milliseconds.</summary>
-    public const int BeatMilliseconds = 500;
+    /// <summary>Each end of a link sends something within so many milliseconds. A link to a frozen leader thus ends in time for the shortest bound of a client.</summary>
+    public const int BeatMilliseconds = 250;
 
     /// <summary>A link ends after so many beats without a byte, or later by <see cref="SilentBeatsFor"/>.</summary>
-    public const int SilentBeatsMin = 4;
+    public const int SilentBeatsMin = 8;
 
     /// <summary>A front closes a link after so many beats without a channel.</summary>
-    public const int IdleBeatsMax = 120;
+    public const int IdleBeatsMax = 240;
 
     /// <summary>The least time between two <see cref="Sessions.IdleMark"/>s. Each one wakes the front of each waiting worker.</summary>
     public const int IdleMarkSeconds = 3;
@@ -61,7 +61,7 @@ internal static class FrontLimits
     /// <summary>The front skips so many unneeded keys of a shard's page. For more it closes the channel.</summary>
     public const int SkippedKeysMax = 4096;
 
-    /// <summary>A request begins again at once so often, and then pauses for up to <see cref="RepeatPauseMillisecondsMax"/>.</summary>
+    /// <summary>A request begins again at once so often. Its pause then grows with its failures, up to <see cref="RepeatPauseMillisecondsMax"/>.</summary>
     public const int PromptRepeatsMax = 4;
 
     public const int RepeatPauseMillisecondsMax = 16;
@@ -69,7 +69,7 @@ internal static class FrontLimits
     /// <summary>The pause between two calls of a shard that does not answer, and between two attempts to end a client's wait there.</summary>
     public const int CallPauseMilliseconds = 50;
 
-    /// <summary>The probe of a suspected shard has at least so long before the shard counts as down. A call that takes longer starts a probe.</summary>
+    /// <summary>The probe of a suspected shard has at least so long before the shard counts as down. A call or pipeline that takes longer starts a probe.</summary>
     public const int ProbeMilliseconds = 500;
 
     /// <summary>The pause between two probes grows up to this. So soon the requests for a shard succeed after its return.</summary>
@@ -81,8 +81,14 @@ internal static class FrontLimits
     /// <summary>After a longer wait, a client that has closed has given up its remaining commands. The default timeouts of libraries are longer.</summary>
     public const int StallMilliseconds = 1000;
 
-    /// <summary>A front whose client has a timeout looks at a long wait so often.</summary>
-    public const int WaitLookMilliseconds = 150;
+    /// <summary>A front looks at a long wait so often.</summary>
+    public const int WaitLookMilliseconds = 100;
+
+    /// <summary>A shard is failing if it leaves a pipeline and the probe unanswered for so long. The election after a leader's crash is shorter.</summary>
+    public const int FailingMilliseconds = 300;
+
+    /// <summary>A library's timeout ends so long after its <see cref="ClientLibraries.BoundOf"/>.</summary>
+    public const int TimeoutMarginMilliseconds = 500;
 
     /// <summary>A plain INFO shows counts of the other shards' keys that are at most so old, if they answer within <see cref="CountsWaitMilliseconds"/>.</summary>
     public const int CountsAgeMillisecondsMax = 1000;

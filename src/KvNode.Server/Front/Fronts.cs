@@ -68,6 +68,8 @@ internal sealed class Fronts : IFronts, IDisposable
     /// <summary>So long a request waits for a shard, or begins again: <c>--leader-wait</c>.</summary>
     public TimeSpan Patience => Services.Options.HandOverWait;
 
+    public long PatienceMs => (long)Patience.TotalMilliseconds;
+
     public IFront Create(ConnectionContext connection) => new ClientFront(this, connection);
 
     /// <summary>Opens a channel to a new session, without a round trip.</summary>

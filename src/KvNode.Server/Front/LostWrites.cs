@@ -29,7 +29,7 @@ internal static class LostWrites
             await Task.Delay(FrontLimits.CallPauseMilliseconds);
         }
 
-        fronts.Outages.Suspect(shard, Stopwatch.GetElapsedTime(began));
+        fronts.Outages.Suspect(shard, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
         return null;
     }
 

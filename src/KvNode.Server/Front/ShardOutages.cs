@@ -5,33 +5,7 @@ using KvNode.Sockets;
 
 namespace KvNode.Server.Front;
 
-/// <summary>The time from the first sign that a shard has failed until it answers again. Any thread.</summary>
-#pragma warning disable CA1001 // the source has no timer, and clients may still register with it
-internal sealed class Outage(long downAtMs)
-#pragma warning restore CA1001
-{
-    private readonly CancellationTokenSource _ended = new();
-    private long _downAtMs = downAtMs;
-
-    /// <summary>From this <see cref="Environment.TickCount64"/> on, requests for the shard fail at once. It only moves to an earlier time.</summary>
-    public long DownAtMs => Volatile.Read(ref _downAtMs);
-
-    public TimeSpan TimeUntilDown => TimeSpan.FromMilliseconds(DownAtMs - Environment.TickCount64);
-
-    /// <summary>Why the last probe has failed. Null: it got no answer.</summary>
-    public string? Problem { get; set; }
-
-    public CancellationToken Ended => _ended.Token;
-
-    public void Hasten(long downAtMs) => Volatile.Write(ref _downAtMs, Math.Min(DownAtMs, downAtMs));
-
-    public void End() => _ = _ended.CancelAsync();
-}
-
-/// <summary>The shards that this node suspects to be down, its own included. Any thread.</summary>
-/// <remarks>A request waits <c>--leader-wait</c> for its shard, so that an election gives no error. If each request for a dead shard waited so long, it would
-/// hold up the requests for healthy shards on its connection, or fill its client's pool. So all requests share one deadline, and fail at once after it.
-/// A suspicion alone fails nothing: it starts a probe, which reads at the shard in the background, and ends the outage with its first answer.</remarks>
+/// <summary>The <see cref="Outage"/> of each shard that this node doubts, its own included. A probe reads at the shard until that answers. Any thread.</summary>
 internal sealed class ShardOutages(Fronts fronts, CancellationToken stopping)
 {
     /// <summary>Asks for a script that does not exist. The session passes its read barrier first, so it answers only if its shard has a quorum.</summary>
@@ -43,23 +17,23 @@ internal sealed class ShardOutages(Fronts fronts, CancellationToken stopping)
     /// <returns>Null: nobody suspects the shard.</returns>
     public Outage? Find(ulong shard) => _outages.TryGetValue(shard, out var outage) ? outage : null;
 
-    public bool IsDown(ulong shard) => Find(shard)?.DownAtMs <= Environment.TickCount64;
+    public bool IsDown(ulong shard) => Find(shard) is { } outage && outage.DownAtMs <= Environment.TickCount64;
 
-    /// <param name="silence">For so long the shard has not served the caller.</param>
-    public void Suspect(ulong shard, TimeSpan silence)
+    /// <summary>Starts a probe, unless one is under way.</summary>
+    /// <param name="silenceMs">For so long the shard has failed the caller. Null: the caller only waits, so the probe decides.</param>
+    public void Suspect(ulong shard, long? silenceMs)
     {
-        var downAtMs = Environment.TickCount64 + (long)Math.Max((fronts.Patience - silence).TotalMilliseconds, FrontLimits.ProbeMilliseconds);
+        var nowMs = Environment.TickCount64;
         lock (_lock)
         {
-            if (Find(shard) is { } outage)
+            if (Find(shard) is not { } outage)
             {
-                outage.Hasten(downAtMs);
+                var ended = new CancellationTokenSource();
+                outage = new Outage(nowMs, Ended: ended.Token);
+                _ = ProbeAsync(shard, ended);
             }
-            else
-            {
-                _outages[shard] = outage = new Outage(downAtMs);
-                _ = ProbeAsync(shard, outage);
-            }
+
+            _outages[shard] = silenceMs is { } ms ? outage.FailingUntil(nowMs - ms + fronts.PatienceMs) : outage;
         }
     }
 
@@ -68,16 +42,16 @@ internal sealed class ShardOutages(Fronts fronts, CancellationToken stopping)
     {
         foreach (var shard in fronts.Routes.Others.Where(static shard => shard.IsFailed))
         {
-            Suspect(shard.Id, TimeSpan.FromMilliseconds(FrontLimits.MarkedSilenceMilliseconds));
+            Suspect(shard.Id, FrontLimits.MarkedSilenceMilliseconds);
         }
 
         if (fronts.Routes.IsSharded && fronts.Services.Engine.Status.LeaderAddress is null)
         {
-            Suspect(ShardRoutes.Own, TimeSpan.Zero);
+            Suspect(ShardRoutes.Own, silenceMs: 0);
         }
     }
 
-    private async Task ProbeAsync(ulong shard, Outage outage)
+    private async Task ProbeAsync(ulong shard, CancellationTokenSource ended)
     {
         await Task.Yield();
         try
@@ -85,14 +59,23 @@ internal sealed class ShardOutages(Fronts fronts, CancellationToken stopping)
             var pauses = new Backoff(FrontLimits.CallPauseMilliseconds, FrontLimits.ProbePauseMillisecondsMax);
             while (!stopping.IsCancellationRequested && fronts.Routes.IsSharded && fronts.Routes.All.Contains(shard) && await FindProblemAsync(shard) is { } problem)
             {
-                outage.Problem = problem;
+                lock (_lock)
+                {
+                    var outage = _outages[shard];
+                    _outages[shard] = outage.FailingUntil(outage.BeganMs + fronts.PatienceMs) with { Problem = problem };
+                }
+
                 await Task.Delay(pauses.Next(), CancellationToken.None);
             }
         }
         finally
         {
-            _ = _outages.TryRemove(shard, out _);
-            outage.End();
+            lock (_lock)
+            {
+                _ = _outages.TryRemove(shard, out _);
+            }
+
+            await ended.CancelAsync();
         }
     }
 

@@ -40,8 +40,13 @@ internal sealed partial class FrontLoad(ShardedCluster sharded, Func<TimeSpan, R
 
     public bool IsStopping => _isStopping;
 
-    public static RespClient Connect(ClusterNode node) =>
-        new(int.Parse(Listening().Match(node.Process.LogWith("balancer's clients")).Groups["port"].Value), Patience);
+    /// <summary>The client names a library without a timeout. Otherwise the front would end its connection when a shard or the machine is slow.</summary>
+    public static RespClient Connect(ClusterNode node)
+    {
+        var client = new RespClient(int.Parse(Listening().Match(node.Process.LogWith("balancer's clients")).Groups["port"].Value), Patience);
+        _ = client.Call("CLIENT", "SETINFO", "LIB-NAME", "ioredis");
+        return client;
+    }
 
     public void Start(Random random, params IFrontClient[] clients)
     {

@@ -17,8 +17,7 @@ public sealed class FrontOutageTests
     public void OnlyTheFirstRequestsWaitForADeadShard(bool isFrozen)
     {
         using var shards = new ShardSet(2, static _ => ShortWait);
-        var (front, name) = (shards.Front(0), NameOf(shards, 1));
-        front.Until("SET a 1; SET b 0", "+OK +OK");
+        var (front, name) = (Connect(shards, "ioredis"), NameOf(shards, 1));
         (isFrozen ? (Action)shards.Nodes[1].Freeze : shards.Nodes[1].Kill9)();
         front.ExpectMatch("GET a; INCR b", $"^-SHARDDOWN Shard {name} is unavailable: .* :1$");
         BusyMachine.RequireInTime(() =>
@@ -63,6 +62,7 @@ public sealed class FrontOutageTests
         using var shards = new ShardSet(2, static _ => ShortWait);
         shards.Nodes[1].Kill9();
         var client = shards.Front(0);
+        client.Expect("CLIENT SETINFO LIB-NAME ioredis", "+OK");
         _ = client.Post(pipeline);
 
         // The front cannot tell this from a close, and the test sees when the front has ended.
@@ -92,29 +92,68 @@ public sealed class FrontOutageTests
         shards.Front(0).Until("GET b", "'0'");
     }
 
-    /// <summary>The client's timeout would end a long wait, and its library would send the INCR again.</summary>
-    [Fact]
-    public void APipelineThatHasWrittenDoesNotWaitLongForAShardThatRefusesEachCall()
+    /// <summary>The client has one deadline for all replies. The first shard takes 6 of its 15 seconds, and the bound is 10. That shard may be the front's own node.</summary>
+    [Theory]
+    [InlineData("go-redis(,go1.25)", 1)]
+    [InlineData("", 1)]
+    [InlineData("go-redis(,go1.25)", 0)]
+    public void AClientThatRepeatsItsPipelineAtItsDeadlineCountsOnce(string library, int frontShard)
     {
-        using var shards = new ShardSet(2, static _ => ["--leader-wait", "600000"]);
-        var front = shards.Front(0);
-        _ = front.Post("INCR b; BLPOP {b}gate 0; GET a");
+        using var shards = new ShardSet(3, static _ => ["--leader-wait", "20000", "--election-timeout", "60000"]);
+        var (front, timeout) = (Connect(shards, library, frontShard), TimeSpan.FromSeconds(15));
+        shards.Nodes[2].Freeze();
+        shards.Nodes[0].Freeze();
+        var clock = Stopwatch.StartNew();
+        _ = front.Post("INCR b; GET a");
+        Thread.Sleep(TimeSpan.FromSeconds(6));
+        shards.Nodes[0].Process.Signal(Posix.SignalContinue);
         front.ExpectNext(":1");
-        shards.Nodes[1].Kill9();
-        shards.Data(0).Expect("RPUSH {b}gate open", ":1");
-        Assert.Matches("'open'. -SHARDDOWN ", front.Next(2));
+        if (front.Socket.Poll(timeout - clock.Elapsed, SelectMode.SelectRead))
+        {
+            Assert.StartsWith("-SHARDDOWN ", front.Next(), StringComparison.Ordinal);
+        }
+        else
+        {
+            shards.Nodes[2].Process.Signal(Posix.SignalContinue);
+            _ = shards.Front(frontShard).Ask("INCR b; GET a");
+        }
+
+        shards.Data(0).Expect("GET b", "'1'");
+    }
+
+    /// <summary>The shard answers its probe, so the wait is no failure, although it outlasts the client's bound.</summary>
+    [Fact]
+    public void ASlowCommandAtAHealthyShardHasNoBound()
+    {
+        using var shards = new ShardSet(2);
+        var front = Connect(shards, library: "");
+        shards.Data(1).Expect("CLIENT PAUSE 4000 WRITE", "+OK");
+        front.Expect("INCR b; INCR a; INCR b", ":1 :2 :2");
+    }
+
+    /// <summary>The front asks all shards for a missing script, and for their counts.</summary>
+    [Theory]
+    [InlineData("EVALSHA 0123456789012345678901234567890123456789 1 b")]
+    [InlineData("INFO keyspace")]
+    [InlineData("MGET a b")]
+    public void TheBoundAlsoEndsAWaitForSeveralShards(string command)
+    {
+        using var shards = new ShardSet(2, static _ => ["--election-timeout", "60000"]);
+        var front = Connect(shards, library: "");
+        shards.Nodes[1].Freeze();
+        front.ExpectMatch($"INCR b; {command}", "^:1 -(NOSCRIPT|SHARDDOWN) ");
+        Assert.Empty(front.ReadToEnd());
     }
 
     /// <summary>The link to a frozen shard lasts far longer than these libraries wait.</summary>
     [Theory]
     [InlineData("go-redis(,go1.25)", "GET a", "-SHARDDOWN")]
+    [InlineData("", "INCR a", "-UNKNOWN shard")]
     [InlineData("redis-py", "INCR a", "-UNKNOWN shard")]
     public void ALibraryThatRepeatsAfterItsTimeoutGetsItsErrorsFirst(string library, string atFrozenShard, string error)
     {
         using var shards = new ShardSet(2, static _ => [.. ShortWait, "--election-timeout", "60000"]);
-        var (front, name) = (shards.Front(0), NameOf(shards, 1));
-        front.Until("SET a 1; SET b 0", "+OK +OK");
-        Assert.Equal("+OK", front.Text("CLIENT", "SETINFO", "LIB-NAME", library));
+        var (front, name) = (Connect(shards, library), NameOf(shards, 1));
         shards.Nodes[1].Freeze();
         front.ExpectMatch($"INCR b; {atFrozenShard}; INCR b", $"^:1 {error} .* -SHARDDOWN Shard {name} [^:]*:[^:]*$");
         Assert.Empty(front.ReadToEnd());
@@ -178,6 +217,15 @@ public sealed class FrontOutageTests
         client.ExpectMatch("SUBSCRIBE news; SET a 1; PUBLISH news lost", @"'subscribe', 'news', :1. \+OK :0$");
         shards.Restart(0);
         Assert.Empty(client.ReadToEnd());
+    }
+
+    /// <summary>A client that has set <c>a</c> to 1 and <c>b</c> to 0. The first link of a new node may be slow, so it writes them as a library without a bound.</summary>
+    private static RespClient Connect(ShardSet shards, string library, int shard = 0)
+    {
+        var front = shards.Front(shard);
+        front.Until("CLIENT SETINFO LIB-NAME ioredis; SET a 1; SET b 0", "+OK +OK +OK");
+        Assert.Equal("+OK", front.Text("CLIENT", "SETINFO", "LIB-NAME", library));
+        return front;
     }
 
     private static string NameOf(ShardSet shards, int shard) => shards.Data(shard).Call("CLUSTER", "MYSHARDID").Text[..16];

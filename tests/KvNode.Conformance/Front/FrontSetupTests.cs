@@ -91,7 +91,7 @@ public sealed class FrontSetupTests
     {
         using var shards = new ShardSet(2, static _ => ["--leader-wait", "500", "--election-timeout", "60000"]);
         var (front, admin) = (shards.Front(0), shards.Data(0));
-        front.Until("SET a 1", "+OK");
+        front.Until("CLIENT SETINFO LIB-NAME ioredis; SET a 1", "+OK +OK");
         var before = Forwarded();
         shards.Nodes[1].Freeze();
         front.Send("INCR", "a");
@@ -108,7 +108,7 @@ public sealed class FrontSetupTests
     {
         using var shards = new ShardSet(2, static _ => ["--leader-wait", "500"]);
         var front = shards.Front(0);
-        front.Until("SET a 1; SET b 2; CONFIG SET loose-keys *", "+OK +OK +OK");
+        front.Until("CLIENT SETINFO LIB-NAME ioredis; SET a 1; SET b 2; CONFIG SET loose-keys *", "+OK +OK +OK +OK");
         var name = shards.Data(1).Call("CLUSTER", "MYSHARDID").Text[..16];
         shards.Nodes[1].Kill9();
         front.ExpectMatch("GET b; GET a; KEYS *; SCAN 0; DBSIZE; MGET a b; FLUSHALL; GET b", "^'2' (-SHARDDOWN .*){6} '2'$");

@@ -20,6 +20,15 @@ internal enum FrontBug
     /// <summary>A run goes on at a change of the shard.</summary>
     NoWaitAtShardChange,
 
+    /// <summary>A client's bound counts from its last reply, and not from the arrival of its pipeline.</summary>
+    BoundBeginsWithEachReply,
+
+    /// <summary>A client that names no library waits as long as its shard does.</summary>
+    UnknownClientHasNoBound,
+
+    /// <summary>The bound counts from the arrival, however long the client has outlasted it.</summary>
+    ImportKeepsItsFirstBound,
+
     // These are the simulated front's and the simulated session's own.
 
     /// <summary>Each shard reads behind its barrier, and no probe says whether the parts fit together.</summary>

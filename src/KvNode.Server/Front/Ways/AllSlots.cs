@@ -28,7 +28,6 @@ internal sealed class AllSlots(FrontParts front)
     public async ValueTask<T[]?> ReadAsync<T>(Func<SpreadRule, SlotSet> slotsBy, byte[][] commands, Func<ShardPart, T?> read, Predicate<byte[]>? isResult = null)
         where T : class
     {
-        var patience = front.NewPatience();
         Attempt attempt;
         do
         {
@@ -54,7 +53,7 @@ internal sealed class AllSlots(FrontParts front)
 
             _ = Interlocked.Increment(ref front.Session.Services.Stats.Front.RepeatedReads);
         }
-        while (await patience.TryRepeatAsync());
+        while (await front.Channels.TryRepeatAsync());
 
         front.Output.Reply(attempt.SetupError ?? front.ErrorOf(FrontErrors.StillMoving));
         return null;

@@ -20,14 +20,13 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
         var answers = await (command.Spec.Crossing == Crossing.Settings && Array.Exists(SettingNames(), IsSpreadKeys) ? SendToAnchorAsync() : SendAsync());
 
         // Another client's change of the same item may be on its way.
-        var patience = front.NewPatience();
         ulong[] missed;
         do
         {
             answers = await AddStatesAsync(answers);
             missed = Agreement.Missed(answers);
         }
-        while (missed.Length > 0 && Array.TrueForAll(answers, static answer => answer.HasSucceeded) && await patience.TryRepeatAsync());
+        while (missed.Length > 0 && Array.TrueForAll(answers, static answer => answer.HasSucceeded) && await front.Channels.TryRepeatAsync());
 
         if (missed.Length == 0)
         {
@@ -116,8 +115,13 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
         }
 
         var question = ChannelWords.Encode(ChannelWords.State, ChannelWords.Of(kind));
-        var states = await front.Channels.WaitAsync(Task.WhenAll(answers.Select(
-            answer => answer.Reply is null ? Task.FromResult<byte[]?>(null) : front.Fronts.Calls.AskAsync(answer.Shard, question))));
+        var asking = Task.WhenAll(answers.Select(answer => answer.Reply is null ? Task.FromResult<byte[]?>(null) : front.Fronts.Calls.AskAsync(answer.Shard, question)));
+        if (!await front.Channels.TryWaitAsync(asking, front.Routes.All))
+        {
+            return Array.ConvertAll(answers, static answer => answer with { Reply = null, State = null });
+        }
+
+        var states = await asking;
         return [.. answers.Zip(states, (answer, state) => answer with { State = state is null ? null : Describe(StateItem.Read(state), names) })];
     }
 

@@ -25,8 +25,6 @@ internal sealed record FrontParts(
     /// <summary>CLIENT CACHING as the client has sent it before the present command; empty: it has not. Each part of the command needs it.</summary>
     public byte[] Caching { get; set; } = [];
 
-    public Patience NewPatience() => new(Channels, Fronts.Patience);
-
     /// <summary>Answers with an error that one cluster would not have given.</summary>
     public void Refuse(string error) => Output.Reply(ErrorOf(error));
 

@@ -80,7 +80,6 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
     /// <param name="attempt">Returns how many of the first names it has answered.</param>
     private async ValueTask RepeatAsync(byte[][] names, Func<byte[][], ValueTask<int>> attempt)
     {
-        var patience = front.NewPatience();
         while (true)
         {
             await Lost.ResumeAsync();
@@ -90,7 +89,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
                 return;
             }
 
-            if (!await patience.TryRepeatAsync())
+            if (!await front.Channels.TryRepeatAsync())
             {
                 throw new FrontClosedException("no shard serves its subscription");
             }
@@ -215,7 +214,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         var channels = new List<ShardChannel>();
         foreach (var shard in shards)
         {
-            if (!await front.Channels.Failures.IsDownAsync(shard, isRead: false) && await front.Channels.OpenAsync(shard, Purpose.Messages) is { } channel)
+            if (!front.Channels.Failures.IsDown(shard, isRead: false) && await front.Channels.OpenAsync(shard, Purpose.Messages) is { } channel)
             {
                 channel.IsVital = true;
                 channels.Add(channel);

@@ -294,7 +294,7 @@ internal sealed class FrontTransaction(FrontParts front)
             .Select(command => (Name: command.Args[1].ToArray(), Shard: front.Routes.OwnerOf(slot ?? CallKeys.Of(command.Spec, command.Args, front.Scope).Slot!.Value)));
         foreach (var (name, shard) in calls.DistinctBy(static call => (Convert.ToHexString(call.Name), call.Shard)).ToArray())
         {
-            _ = await front.Channels.WaitAsync(ScriptCopies.TryBringAsync(front.Fronts, name, [shard]));
+            _ = await front.Channels.TryWaitAsync(ScriptCopies.TryBringAsync(front.Fronts, name, [shard]), front.Routes.All);
         }
     }
 }

@@ -29,11 +29,10 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
 
     public async ValueTask RunAsync()
     {
-        var patience = front.NewPatience();
         while (await AttemptAsync(front.ScopeOfLists) != Outcome.Answered)
         {
             _ = Interlocked.Increment(ref front.Session.Services.Stats.Front.RepeatedReads);
-            if (!await patience.TryRepeatAsync())
+            if (!await front.Channels.TryRepeatAsync())
             {
                 var setupError = _parts.Find(static part => part.Channel.SetupError is not null)?.Channel.SetupError;
                 front.Output.Reply(setupError ?? front.ErrorOf(FrontErrors.StillChanging));
@@ -74,7 +73,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
 
         foreach (var shard in front.Routes.OwnersOf(needed))
         {
-            if (await front.Channels.Failures.IsDownAsync(shard, isRead: true) || await front.Channels.OpenAsync(shard, Purpose.Listings) is not { } channel)
+            if (front.Channels.Failures.IsDown(shard, isRead: true) || await front.Channels.OpenAsync(shard, Purpose.Listings) is not { } channel)
             {
                 front.Output.Reply(front.Channels.Failures.Unreachable(shard));
                 return Outcome.Answered;

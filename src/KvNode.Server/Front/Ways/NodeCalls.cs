@@ -64,7 +64,7 @@ internal sealed class NodeCalls(FrontParts front) : IDisposable
         var sections = InfoReport.WantedSections(command.Args);
         if (front.Session.Info.IsAtBalancerPort && Names(isInDefault: true))
         {
-            await front.Channels.WaitAsync(front.Fronts.Counts.RefreshAsync(isExact: Names(isInDefault: false)));
+            _ = await front.Channels.TryWaitAsync(front.Fronts.Counts.RefreshAsync(isExact: Names(isInDefault: false)), front.Routes.All);
         }
 
         await front.ForwardAsync(new Request(), command.Raw);

@@ -20,7 +20,8 @@ internal static class ScriptCopies
             var wanted = (pipeline[i].Shard, Convert.ToHexString(name));
             if (!(brought ??= []).TryGetValue(wanted, out var isThere))
             {
-                brought[wanted] = isThere = await channels.WaitAsync(TryBringAsync(fronts, name, [wanted.Shard]));
+                var bringing = TryBringAsync(fronts, name, [wanted.Shard]);
+                brought[wanted] = isThere = await channels.TryWaitAsync(bringing, fronts.Routes.All) && await bringing;
             }
 
             // The next NOSCRIPT is the client's.

@@ -68,7 +68,8 @@ internal sealed class ShardScan(FrontParts front, PendingCommand command)
         var others = front.Routes.Others.Where(shard => Array.Exists(shard.Members, member => ScanCursors.IsOf(cursor, member.Id)));
         ulong[] shards = [ShardRoutes.Own, .. others.Select(static shard => shard.Id)];
         var question = ChannelWords.Encode(ChannelWords.Cursor, ChannelWords.Of(cursor));
-        var replies = await front.Channels.WaitAsync(front.Fronts.Calls.AskEachAsync(shards, question));
+        var asking = front.Fronts.Calls.AskEachAsync(shards, question);
+        var replies = await front.Channels.TryWaitAsync(asking, shards) ? await asking : [];
         return replies.OfType<byte[]>().Select(static reply => ScanPosition.Read(reply)).FirstOrDefault(static position => position is not null);
     }
 

@@ -143,14 +143,13 @@ internal sealed class SplitCalls(FrontParts front)
             return true;
         }
 
-        var patience = front.NewPatience();
         SnapshotAttempt attempt;
         do
         {
             pipeline.Restart(front.Routes.OwnerOf);
             attempt = await new KeySnapshot(front.Fronts, front.Exchange).ReadAsync(pipeline, 0, pipeline.Count);
         }
-        while (attempt.MayRepeat && await patience.TryRepeatAsync());
+        while (attempt.MayRepeat && await front.Channels.TryRepeatAsync());
 
         if (!attempt.IsCurrent)
         {
