@@ -20,7 +20,7 @@ internal static class DumpFile
         try
         {
             File.Delete(draft);
-            if (!HardLink.TryCreate(draft, state))
+            if (!TryLink(draft, state))
             {
                 Copy(state, draft, room);
             }
@@ -40,6 +40,19 @@ internal static class DumpFile
             {
                 LargeFile.Delete(draft);
             }
+        }
+    }
+
+    /// <returns>False across file systems, on those without hard links, and on Windows, where a reader of one name would block the other.</returns>
+    public static bool TryLink(string path, string target)
+    {
+        try
+        {
+            return Rename.ReplacesOpenFiles && File.CreateHardLink(path, target).Exists;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
         }
     }
 

@@ -4,7 +4,7 @@ using KvNode.Server.RedisFiles;
 namespace KvNode.Server.Hosting;
 
 /// <summary>The result of a node's run, which tells the <see cref="NodeRunner"/> what comes next. Only a failure is an exception.</summary>
-internal abstract record NodeEnd
+internal closed record NodeEnd
 {
     /// <summary>The owner or a client has asked for the stop. No node follows.</summary>
     /// <param name="IsDrained">See <see cref="Node.IsDrained"/>.</param>

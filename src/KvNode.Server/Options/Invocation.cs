@@ -6,7 +6,7 @@ using KvNode.Protocol.Client;
 namespace KvNode.Server.Options;
 
 /// <summary>The task that the user gave the program.</summary>
-internal abstract record Invocation
+internal closed record Invocation
 {
     public sealed record RunNode(NodeOptions Options) : Invocation;
 

@@ -291,7 +291,7 @@ internal sealed class ExportFiles
 
     private void LinkOrCopy(string source, string target)
     {
-        if (!HardLink.TryCreate(target, source))
+        if (!DumpFile.TryLink(target, source))
         {
             DumpFile.Copy(source, target, _roomIn(Path.GetDirectoryName(target)!));
             File.SetLastWriteTimeUtc(target, File.GetLastWriteTimeUtc(source));

@@ -38,7 +38,8 @@ internal static class MoveWords
     public static byte[] Encode(SourceStep step) => step switch
     {
         SourceStep.End end => Encode(End, end.Job, end.Attempt, (long)end.Decision, end.Fails ? 1L : 0L, end.Message),
-        _ => Encode(step is SourceStep.Begin ? Begin : Seal, step.Job, step.Attempt),
+        SourceStep.Begin => Encode(Begin, step.Job, step.Attempt),
+        SourceStep.Seal => Encode(Seal, step.Job, step.Attempt),
     };
 
     public static byte[] Encode(TargetStep step) => step switch
@@ -47,7 +48,7 @@ internal static class MoveWords
         TargetStep.Piece piece => Encode(Piece, step.Source, step.Attempt, piece.Offset, piece.Changes),
         TargetStep.Take take => Encode(Take, step.Source, step.Attempt, take.Offset, take.Seal.Revision, take.Seal.ClockMs, take.Seal.Epoch),
         TargetStep.Drop drop => Encode(Drop, step.Source, step.Attempt, drop.Reason),
-        _ => Encode(Closing, step.Source, step.Attempt),
+        TargetStep.Closing => Encode(Closing, step.Source, step.Attempt),
     };
 
     public static byte[] Encode(TargetAnswer answer) => answer.Traits is { } traits

@@ -33,7 +33,7 @@ internal sealed record JsonPath(PathSegment[] Segments)
 internal sealed record PathSegment(PathSelector[] Selectors, bool Descends);
 
 /// <summary>Selects children of a value.</summary>
-internal abstract record PathSelector
+internal closed record PathSelector
 {
     /// <param name="Text">A JSON string, as the stored text has it.</param>
     public sealed record Name(byte[] Text) : PathSelector;
@@ -47,7 +47,7 @@ internal abstract record PathSelector
 }
 
 /// <summary>The condition behind <c>?</c>.</summary>
-internal abstract record PathFilter
+internal closed record PathFilter
 {
     /// <param name="IsOr">One term must hold. Otherwise all must.</param>
     public sealed record Junction(PathFilter[] Terms, bool IsOr) : PathFilter;

@@ -143,25 +143,26 @@ internal ref struct JsonPathWalk(JsonText document, int length)
     private bool Holds(PathFilter filter, JsonRange current)
     {
         _document.Meter.Compute(SelectorSteps);
-        switch (filter)
+        return filter switch
         {
-            case PathFilter.Junction junction:
-                foreach (var term in junction.Terms)
-                {
-                    if (Holds(term, current) == junction.IsOr)
-                    {
-                        return junction.IsOr;
-                    }
-                }
+            PathFilter.Junction junction => JunctionHolds(junction, current),
+            PathFilter.Not negation => !Holds(negation.Term, current),
+            PathFilter.Exists exists => MatchesOf(exists.Path, current).Count > 0,
+            PathFilter.Comparison comparison => Compare(comparison, current),
+        };
+    }
 
-                return !junction.IsOr;
-            case PathFilter.Not negation:
-                return !Holds(negation.Term, current);
-            case PathFilter.Exists exists:
-                return MatchesOf(exists.Path, current).Count > 0;
-            default:
-                return Compare((PathFilter.Comparison)filter, current);
+    private bool JunctionHolds(PathFilter.Junction junction, JsonRange current)
+    {
+        foreach (var term in junction.Terms)
+        {
+            if (Holds(term, current) == junction.IsOr)
+            {
+                return junction.IsOr;
+            }
         }
+
+        return !junction.IsOr;
     }
 
     /// <summary>As in RedisJSON, one side may have several values, and any of them may pass.</summary>

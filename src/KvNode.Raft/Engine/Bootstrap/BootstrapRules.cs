@@ -3,7 +3,7 @@ using KvNode.Raft.Core;
 namespace KvNode.Raft.Engine;
 
 /// <summary>The next step of a node with a list.</summary>
-internal abstract record BootstrapStep
+internal closed record BootstrapStep
 {
     /// <param name="Reason">For people.</param>
     /// <param name="IsConflict">Only the operator can end it.</param>

@@ -60,7 +60,7 @@ internal sealed record Claimant
 }
 
 /// <summary>The next step of a node that claims its seat.</summary>
-internal abstract record SeatVerdict
+internal closed record SeatVerdict
 {
     /// <summary>The node has its seat, and no witness needs to move it.</summary>
     public sealed record Keep : SeatVerdict;

@@ -3,7 +3,7 @@ using KvNode.Commands.Table.Shards;
 namespace KvNode.Shards.Moves.Core;
 
 /// <summary>A step in the source's own log.</summary>
-internal abstract record SourceStep(long Job, long Attempt)
+internal closed record SourceStep(long Job, long Attempt)
 {
     /// <param name="Attempt">The attempt before. So a late BEGIN of a replaced leader has no effect.</param>
     public sealed record Begin(long Job, long Attempt) : SourceStep(Job, Attempt);
@@ -27,7 +27,7 @@ internal enum Decision : byte
 }
 
 /// <summary>A step in the target's log. It may arrive late, twice or never.</summary>
-internal abstract record TargetStep(ulong Source, long Attempt)
+internal closed record TargetStep(ulong Source, long Attempt)
 {
     /// <summary>A repeated one changes nothing. It asks for the offset, and shows that the source is there.</summary>
     /// <param name="WasAnswered">The target has opened this attempt before. A restored target that has lost it must not open it again.</param>
