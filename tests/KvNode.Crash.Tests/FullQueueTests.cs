@@ -89,11 +89,16 @@ public sealed class FullQueueTests : IDisposable
         _disks.Start(members: 1, isShard ? ["--cluster-mode"] : []);
         using var client = _disks.Nodes[0].Connect();
         FillToTheReserve(client);
+        var refusals = 0;
         for (var i = 0; i < 3200; i++)
         {
-            Assert.Matches(@"^:|kept for commands that delete", client.Text("EVAL", "return redis.call('LPUSH', 'queue', ARGV[1])", "0", NextJob()));
+            var reply = client.Text("EVAL", "return redis.call('LPUSH', 'queue', ARGV[1])", "0", NextJob());
+            Assert.Matches(@"^:|kept for commands that delete", reply);
+            refusals += reply[0] == ':' ? 0 : 1;
             Assert.Equal(":0", client.Text("DEL", "none"));
         }
+
+        Assert.InRange(refusals, 1600, 3200);
     }
 
     /// <summary>A refusal may end once more, when the log gives up a segment.</summary>
