@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Text;
 
 namespace KvNode.Testing;
@@ -20,7 +21,7 @@ public sealed record ChildStart
     public bool IsNode { get; init; }
 }
 
-/// <summary>A running program whose output is gathered. Killed on dispose.</summary>
+/// <summary>A running program whose output is gathered. Killed on dispose, and when the tests' own process dies.</summary>
 public sealed class ChildProcess : IDisposable
 {
     private readonly Process _process;
@@ -37,7 +38,7 @@ public sealed class ChildProcess : IDisposable
     {
         var info = new ProcessStartInfo(start.Program, start.Arguments)
         {
-            UseShellExecute = false,
+            KillOnParentExit = true,
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
@@ -97,7 +98,7 @@ public sealed class ChildProcess : IDisposable
             _isPaused = signal == Posix.SignalStop || (_isPaused && signal != Posix.SignalContinue);
             if (!_process.HasExited && !(_isStalled && signal == Posix.SignalContinue))
             {
-                Posix.Signal(Pid, signal);
+                _ = _process.Signal((PosixSignal)signal);
             }
         }
     }
@@ -109,7 +110,7 @@ public sealed class ChildProcess : IDisposable
         {
             if (isStalled != _isStalled && !_isPaused && !_process.HasExited)
             {
-                Posix.Signal(Pid, isStalled ? Posix.SignalStop : Posix.SignalContinue);
+                _ = _process.Signal((PosixSignal)(isStalled ? Posix.SignalStop : Posix.SignalContinue));
             }
 
             _isStalled = isStalled;
@@ -159,7 +160,7 @@ public sealed class ChildProcess : IDisposable
         if (!_process.HasExited)
         {
             // A stopped process dies of SIGKILL too.
-            Posix.Signal(Pid, Posix.SignalKill);
+            _process.Kill();
             _process.WaitForExit();
         }
 

@@ -55,24 +55,29 @@ public static class Tool
         var path = name.Contains('/', StringComparison.Ordinal) ? name : Require(name);
         var info = new ProcessStartInfo(path, arguments)
         {
-            UseShellExecute = false,
+            KillOnParentExit = true,
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
         using var process = Process.Start(info) ?? throw new InvalidOperationException($"{name} did not start");
-        var output = new MemoryStream();
-        var reading = process.StandardOutput.BaseStream.CopyToAsync(output);
-        var errors = process.StandardError.ReadToEndAsync();
         var feeding = FeedAsync(process, input);
-        if (!process.WaitForExit(limit))
+        try
         {
-            process.Kill();
-            throw new TimeoutException($"{name} {string.Join(' ', arguments)} still ran after {limit.TotalSeconds} s");
+            var (output, errors) = process.ReadAllBytes(limit);
+            if (process.WaitForExit(limit))
+            {
+                feeding.Wait();
+                return new ToolResult(process.ExitCode, output, Encoding.UTF8.GetString(errors));
+            }
+        }
+        catch (TimeoutException)
+        {
+            // The exception below names the command.
         }
 
-        Task.WaitAll(reading, errors, feeding);
-        return new ToolResult(process.ExitCode, output.ToArray(), errors.Result);
+        process.Kill();
+        throw new TimeoutException($"{name} {string.Join(' ', arguments)} still ran after {limit.TotalSeconds} s");
     }
 
     /// <summary>As <see cref="Run"/>, and any exit code but 0 is an error.</summary>
