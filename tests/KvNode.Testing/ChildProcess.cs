@@ -38,7 +38,7 @@ public sealed class ChildProcess : IDisposable
     {
         var info = new ProcessStartInfo(start.Program, start.Arguments)
         {
-            KillOnParentExit = true,
+            UseShellExecute = false,
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
@@ -49,7 +49,7 @@ public sealed class ChildProcess : IDisposable
             info.Environment[name] = value;
         }
 
-        _process = Process.Start(info) ?? throw new InvalidOperationException($"{start.Program} did not start");
+        _process = Start(info);
         _process.OutputDataReceived += (_, line) => Gather(_output, line.Data);
         _process.ErrorDataReceived += (_, line) => Gather(_errors, line.Data);
         _process.BeginOutputReadLine();
@@ -165,6 +165,17 @@ public sealed class ChildProcess : IDisposable
         }
 
         _process.Dispose();
+    }
+
+    /// <summary>Starts a process that does not outlive a killed test run.</summary>
+    internal static Process Start(ProcessStartInfo info)
+    {
+        if (OperatingSystem.IsLinux())
+        {
+            info.KillOnParentExit = true;
+        }
+
+        return Process.Start(info) ?? throw new InvalidOperationException($"{info.FileName} did not start");
     }
 
     private static void Gather(StringBuilder into, string? line)

@@ -55,12 +55,12 @@ public static class Tool
         var path = name.Contains('/', StringComparison.Ordinal) ? name : Require(name);
         var info = new ProcessStartInfo(path, arguments)
         {
-            KillOnParentExit = true,
+            UseShellExecute = false,
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
-        using var process = Process.Start(info) ?? throw new InvalidOperationException($"{name} did not start");
+        using var process = ChildProcess.Start(info);
         var feeding = FeedAsync(process, input);
         try
         {

@@ -1,7 +1,5 @@
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
-using KvNode.Storage;
 
 namespace KvNode.Server.Options;
 

@@ -1,5 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Admin;
 
 namespace KvNode.Server.RedisFiles;
 

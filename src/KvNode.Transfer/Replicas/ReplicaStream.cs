@@ -237,7 +237,9 @@ internal sealed class ReplicaStream : IChangeSink
         if (isTransaction && _changes.HasModuleCommand)
         {
             // The length of such a transaction depends on the commands that are gone.
+#pragma warning disable MA0012 // the node ends as it does when the kernel refuses memory
             throw new InsufficientMemoryException("neither memory nor the disk has room for the changes that replicas get");
+#pragma warning restore MA0012
         }
 
         _position = _position with { Offset = _position.Offset + _changes.Length + (isTransaction ? ReplicaTransaction.FrameBytes : 0) };
