@@ -33,11 +33,20 @@ public sealed class DispatcherTests
         using var session = new Session(node.Services, new ClientConnection(node.Services, new Nowhere(), info, Assert.Fail, CancellationToken.None));
         var raw = CommandArgs.Encode([.. command.Split(' ').Select(Wire.Bytes)]);
         byte[] pipeline = [.. Enumerable.Repeat(raw, Commands).SelectMany(static bytes => bytes)];
-        _ = BytesAllocatedBy(session, new ReadOnlySequence<byte>(pipeline));
-        await session.Connection.WhenDrainedAsync();
-        Assert.InRange(BytesAllocatedBy(session, new ReadOnlySequence<byte>(pipeline)), 0, BytesMax);
-        await session.Connection.WhenDrainedAsync();
+        _ = await RunRoundAsync();
+        Assert.InRange(await RunRoundAsync(), 0, BytesMax);
         Assert.Equal(0, node.Services.Stats.Errors.Total);
+
+        // A batch keeps its buffers. So each round fills exactly one batch, and the next round begins when that batch is back in its pool.
+        async Task<long> RunRoundAsync()
+        {
+            node.HoldBatches();
+            var bytes = BytesAllocatedBy(session, new ReadOnlySequence<byte>(pipeline));
+            node.ResumeBatches();
+            await session.Connection.WhenDrainedAsync();
+            _ = node.Worked;
+            return bytes;
+        }
     }
 
     private static void MakeShard(Store store)
