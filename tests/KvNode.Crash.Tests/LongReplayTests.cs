@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using System.Text;
 using KvNode.Raft.Transport;
 using KvNode.Testing;
 
@@ -35,6 +36,22 @@ public sealed class LongReplayTests : IDisposable
         member.GetStream().ReadExactly(reply);
         Assert.Equal(PeerMagic.LoadingReply()[..12], reply[..12]);
         Assert.Equal(-1, member.GetStream().ReadByte());
+        node.Kill9();
+    }
+
+    /// <summary>Libraries renew their subscriptions on a new connection, and not after an error.</summary>
+    [Theory]
+    [InlineData("SUBSCRIBE")]
+    [InlineData("psubscribe")]
+    [InlineData("SSUBSCRIBE")]
+    public void ASubscriptionGetsNoErrorMeanwhile(string command)
+    {
+        using var node = StartSlowly(new FaultControl(_directory, Data, "raft"), syncMs: 600_000);
+        using var client = new TcpClient("127.0.0.1", node.Port);
+        using var replies = new StreamReader(client.GetStream());
+        client.GetStream().Write(Encoding.ASCII.GetBytes($"PING\r\n{command} news\r\nPING\r\n"));
+        client.Client.Shutdown(SocketShutdown.Send);
+        Assert.Equal("-LOADING Redis is loading the dataset in memory\r\n", replies.ReadToEnd());
         node.Kill9();
     }
 

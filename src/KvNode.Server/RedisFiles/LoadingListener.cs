@@ -14,7 +14,9 @@ namespace KvNode.Server.RedisFiles;
 internal sealed record LoadProgress(long Bytes, long BytesInAll);
 
 /// <summary>Answers clients with <c>-LOADING</c> at the node's addresses, while there is no node yet. <c>INFO</c> has the progress.</summary>
-/// <remarks>It closes its connections at the end. So no client goes on after a refused AUTH or SELECT.</remarks>
+/// <remarks>It closes its connections at the end. So no client goes on after a refused AUTH or SELECT.
+/// A subscription gets no reply before that end, and its library then sends it again. Redis accepts subscriptions while it loads, so libraries
+/// expect no error when they renew theirs: one would end the whole process of a Bull worker.</remarks>
 internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDisposable
 {
     private const int CommandBytesMax = 64 * 1024;
@@ -83,12 +85,13 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
                 return;
             }
 
+            var hasSubscribed = false;
             for (var isOpen = true; isOpen; replies.Reset())
             {
                 var received = await input.ReadAsync(CancellationToken.None);
                 foreach (var piece in received.Buffer)
                 {
-                    isOpen = isOpen && TryAnswer(reader, piece.Span, replies);
+                    isOpen = isOpen && TryAnswer(reader, piece.Span, replies, ref hasSubscribed);
                 }
 
                 input.AdvanceTo(received.Buffer.End);
@@ -102,10 +105,14 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
         }
     }
 
+    private static bool Subscribes(ReadOnlySpan<byte> name) =>
+        Ascii.EqualsIgnoreCase(name, "SUBSCRIBE"u8) || Ascii.EqualsIgnoreCase(name, "PSUBSCRIBE"u8) || Ascii.EqualsIgnoreCase(name, "SSUBSCRIBE"u8);
+
+    /// <param name="hasSubscribed">No command gets a reply from then on.</param>
     /// <returns>False: the bytes are no command, or too long a one.</returns>
-    private bool TryAnswer(CommandReader reader, ReadOnlySpan<byte> bytes, RespWriter replies)
+    private bool TryAnswer(CommandReader reader, ReadOnlySpan<byte> bytes, RespWriter replies, ref bool hasSubscribed)
     {
-        while (reader.TryRead(bytes, out var taken, out var args) is not ReadStatus.NeedMore and var status)
+        while (!hasSubscribed && reader.TryRead(bytes, out var taken, out var args) is not ReadStatus.NeedMore and var status)
         {
             if (status != ReadStatus.Command)
             {
@@ -113,7 +120,11 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
             }
 
             bytes = bytes[taken..];
-            if (Ascii.EqualsIgnoreCase(args[0], "INFO"u8))
+            if (Subscribes(args[0]))
+            {
+                hasSubscribed = true;
+            }
+            else if (Ascii.EqualsIgnoreCase(args[0], "INFO"u8))
             {
                 var (loaded, total) = progress();
                 var percent = 100.0 * loaded / Math.Max(1, total);
