@@ -103,7 +103,7 @@ public sealed class WholeScriptTests : IDisposable
     [InlineData("'json.set', 'large', '$', '[\"\"]') redis.CALL('json.strappend', 'large', '$[0]', '\"' .. string.rep('v', N) .. '\"'", (64 << 20) - 4, "document would be longer")]
     public void ALimitThatRedisLacksUndoesTheScript(string call, int lengthMax, string cause)
     {
-        using var node = NodeProcess.Start(_directory.Sub("data"), "--script-memory", "512mb");
+        using var node = NodeProcess.Start(_directory.Sub("data"), "--memory", "4gb", "--script-memory", "512mb");
         using var client = node.Connect();
         Assert.Equal(":1", client.Text("RPUSH", "wait", "job"));
         foreach (var way in (string[])["call", "pcall"])
