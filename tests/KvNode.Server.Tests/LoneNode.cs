@@ -205,6 +205,11 @@ internal sealed class LoneNode : IDisposable
     public void Follow(ulong leader, Func<byte[]?> answer) =>
         (_engine.Status, _engine.HostAnswer) = (FakeNode.OfLeader with { Role = RaftRole.Follower, LeaderId = leader }, answer);
 
+    public NodeStatus Status
+    {
+        set => _engine.Status = value;
+    }
+
     /// <summary>From now on batches wait.</summary>
     public void HoldBatches() => _engine.Open.Reset();
 

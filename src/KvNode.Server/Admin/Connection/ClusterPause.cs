@@ -187,7 +187,8 @@ internal sealed class ClusterPause(IConsensusEngine engine, ClientPause pause, F
             Adopt(other);
         }
 
-        if (state is { IsKnown: true })
+        // A leader that repairs its store gives an empty answer. It never decides that there is no pause, so this node would refuse writes for good.
+        if (state is { IsKnown: true } || (answer is [] && member == engine.Status.LeaderId))
         {
             _ = _known.TrySetResult();
         }
