@@ -3,7 +3,7 @@
 set -euo pipefail
 
 results=${root:?}/artifacts/test
-project_seconds_max=2400
+project_seconds_max=3600
 
 begin_report() {
     rm -rf "$results"

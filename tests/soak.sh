@@ -57,6 +57,7 @@
 #   BalancerTests     the same and all other libraries, behind a TCP balancer; takes its own time
 #   DistributedLockTests
 #                     StackExchange.Redis: a lock passes on after the leader's death, 30 times; takes its own time
+#   HugeRemovalTests  a small node removes names that exceed its memory, beside each reader of the effects; takes its own time
 #   FailoverTests     three nodes: each fault of the leader and its links ten times, within its bound; takes its own time
 #   NemesisTests      three and five nodes of two versions, random faults, also of clocks, lost files, flipped bits and copies of members:
 #                     linearizable histories, equal states; says failover times.
@@ -92,7 +93,7 @@ trials="LongTrialTests OperatorDay.OperatorDayTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests Front.FrontRowTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests QuickAnglesTests GeoBorderTests SlowDiskTests LargeValueTests ThresholdTests SharedClusterTests CodisMoveTests MirrorTests FeedCopyTests
-    SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests FrontFaultTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
+    SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests FrontFaultTests ZoneNemesisTests CommandBoundsTests HeavyInputTests HugeRemovalTests Model Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
     Soaks) classes=$soaks ;;
@@ -145,7 +146,7 @@ for class in $classes; do
     case $class in
         Parsers) fuzz_parsers || failed+=("$class"); continue ;;
         SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | MirrorTests | Feed*Tests | *NemesisTests) project=KvNode.Cluster.Tests ;;
-        FailoverTests | CommandBoundsTests | HeavyInputTests | OperatorDay.*) project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode ;;
+        FailoverTests | CommandBoundsTests | HeavyInputTests | HugeRemovalTests | OperatorDay.*) project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)

@@ -79,7 +79,7 @@ public sealed class SmallDiskTests
         }
 
         cluster.RequireEqualStates();
-        Assert.DoesNotContain("No space", AllLogs(cluster), StringComparison.OrdinalIgnoreCase);
+        Assert.False(AllLogs(cluster).Contains("No space", StringComparison.OrdinalIgnoreCase), AllLogs(cluster));
     }
 
     /// <summary>A refusal may end again, when the log gives up segments.</summary>

@@ -6,6 +6,7 @@ using static KvNode.Cluster.Tests.SmallNode;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>A small node removes keys whose names are larger than its memory, under a real cap. Each reader of the effects gets them all, or learns that it has not.</summary>
+/// <remarks>The slowest cases are explicit, and <c>tests/soak.sh</c> runs them.</remarks>
 public sealed partial class HugeRemovalTests : IDisposable
 {
     // The names have 272 MB. Few long ones take less time than many short ones.
@@ -30,8 +31,8 @@ public sealed partial class HugeRemovalTests : IDisposable
     [InlineData("MULTI")]
     [InlineData("script")]
     [InlineData("script with a time series")]
-    [InlineData("expiry")]
-    [InlineData("collection")]
+    [InlineData("expiry", Explicit = true)]
+    [InlineData("collection", Explicit = true)]
     public void TheAppendOnlyFilesGetEachRemoval(string form)
     {
         var node = StartAsRedis("node", "256mb");
@@ -54,7 +55,7 @@ public sealed partial class HugeRemovalTests : IDisposable
         {
             using var redis = RedisProcess.Start(Oracle.Redis8, "--dir", node.Options.DataDirectory, "--appendonly", "yes");
             using var loaded = redis.Connect(Patience);
-            Assert.Equal((":2", ":2"), (loaded.Text("DBSIZE"), loaded.Text("EXISTS", "stays", "later")));
+            Assert.Equal((2, ":2"), (loaded.Call("KEYS", "*").Count, loaded.Text("EXISTS", "stays", "later")));
         }
     }
 
@@ -93,7 +94,7 @@ public sealed partial class HugeRemovalTests : IDisposable
         Until(() => replica.Text("DBSIZE") == ":1" && replica.Text("EXISTS", "later") == ":1", node);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
     public void AMirrorDeletesEachKeyAtTheOtherSite()
     {
         var other = Own(NodeProcess.Start(_directory.Sub("other"), "--http", "127.0.0.1:0"));
@@ -157,7 +158,7 @@ public sealed partial class HugeRemovalTests : IDisposable
         Assert.Equal("set", ofOther.Read()[2].Text);
     }
 
-    [Theory]
+    [Theory(Explicit = true)]
     [InlineData("PDEL")]
     [InlineData("FLUSHDB")]
     public void FeedsIndexesCachesAndWatchesLearnOfIt(string command)
@@ -238,7 +239,8 @@ public sealed partial class HugeRemovalTests : IDisposable
         node.Process.Signal(Posix.SignalContinue);
         _ = Measure(node, () =>
         {
-            Until(() => OffsetOf(client) >= end, node);
+            // Only an entry of the log finds expired keys, and an idle node makes few.
+            Until(() => client.Text("SET", "stays", "1") == "+OK" && OffsetOf(client) >= end, node);
             return true;
         });
     }
