@@ -101,6 +101,9 @@ public sealed class FrontClientTests(ThreeShards shards) : IClassFixture<ThreeSh
         ClusterOfThree.Until(() => !admin.Call("CLUSTER", "MEET", "127.0.0.1", first.Port).IsError, "the shards do not meet");
         ClusterOfThree.Until(() => !client.Call("SET", "key", "value").IsError, "the balancer port does not reach the first shard");
 
+        // A client that may send its message again would get the same reply at its bound, and then lose its connection.
+        Assert.Equal("+OK", client.Text("CLIENT", "SETINFO", "LIB-NAME", "ioredis"));
+
         // The first message is in flight when the link ends, and the second one finds no link.
         first.Freeze();
         Assert.Equal(":0", client.Text("PUBLISH", "news", "first"));
