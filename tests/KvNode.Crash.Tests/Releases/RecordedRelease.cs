@@ -64,12 +64,13 @@ internal sealed class RecordedRelease : IDisposable
     public NodeProcess StartShard(int number, string? program = null, params string[] flags) =>
         StartAtAddress(number, Options($"shard{number}", ["--cluster-mode", .. flags]), program);
 
-    /// <summary>Flips a bit in an entry that this member has not flushed. The third member has joined after that entry.</summary>
-    public void DamageLogOfSecondMember()
+    /// <summary>Flips a bit in an entry that this member has not flushed.</summary>
+    /// <remarks>The defaults fit 1.5.0, whose third member has joined after that entry. In 1.6.0, the store has all but the fourth segment and the end of the third.</remarks>
+    public void DamageLogOfSecondMember(int number = 2, int offset = 512 << 10)
     {
-        var segment = Path.Combine(this["node2"], "wal", "0000000000000002.wal");
+        var segment = Path.Combine(this["node2"], "wal", $"{number:x16}.wal");
         var bytes = File.ReadAllBytes(segment);
-        bytes[bytes.Length / 2] ^= 1;
+        bytes[offset] ^= 1;
         File.WriteAllBytes(segment, bytes);
     }
 

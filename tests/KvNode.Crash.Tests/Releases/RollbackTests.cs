@@ -254,7 +254,7 @@ public sealed class RollbackTests : IDisposable
     [Fact]
     public void AMemberGoesBackAfterItHasHealedItsLog()
     {
-        _release.DamageLogOfSecondMember();
+        _release.DamageLogOfSecondMember(number: 4, offset: 128 << 10);
         using var first = _release.StartMember(1, _earlier);
         using var third = _release.StartMember(3, program: null, Hold);
         using var second = new NodeSlot(_release.StartMember(2, program: null, Hold));
