@@ -59,9 +59,10 @@ internal sealed class ShardFailures(Fronts fronts, Session session, ShardChannel
         if (channels.Waits.PresentWaitMs(nowMs) >= FrontLimits.WaitLookMilliseconds / 2)
         {
             var boundMs = ClientLibraries.BoundOf(session.Info.LibraryName, fronts.PatienceMs);
+            var receivedMs = ClientChannels.ReceivedMsOf(session);
             foreach (var shard in shards)
             {
-                if (channels.Waits.Judge(nowMs, shard, fronts.Outages.Find(shard), boundMs, ClientChannels.ReceivedMsOf(session)))
+                if (channels.Waits.Judge(nowMs, shard, fronts.Outages.Find(shard), boundMs, receivedMs))
                 {
                     fronts.Outages.Suspect(shard, silenceMs: null);
                 }
