@@ -267,7 +267,7 @@ internal sealed class NodeParts
         var options = PartOptions.OfRaft(Options) with
         {
             Condition = _condition,
-            Access = new PeerAccess(Executor.State.Users, users, Executor.State.Features.OfType<IOtherShards>().SingleOrDefault(), Store),
+            Access = new PeerAccess(Executor.State.Users, users, Executor.State.Features.OfType<IOtherShards>().Single(), Store),
             WhenOpenToMembers = () => WhenOpenToMembers(),
             FoundingObjection = async () => users.Objection ?? Options.Objection ?? await Features.ObjectToBootstrapAsync(),
             Restart = reason => Restart.TrySetResult(reason),

@@ -10,8 +10,7 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>Lets a node in by the password of a user who could add it with <c>RAFT SERVER ADD</c>. The password of an application admits no node.</summary>
 /// <param name="first">They count while the node does not know its cluster's users.</param>
-/// <param name="shards">Null in a program without shards.</param>
-internal sealed class PeerAccess(UserDirectory users, FirstUsers first, IOtherShards? shards, Store store) : IPeerAccess
+internal sealed class PeerAccess(UserDirectory users, FirstUsers first, IOtherShards shards, Store store) : IPeerAccess
 {
     // A proof has room for four, and the flags may have a newer password than a node that was down.
     private const int StoredPasswordsShown = 2;
@@ -26,7 +25,7 @@ internal sealed class PeerAccess(UserDirectory users, FirstUsers first, IOtherSh
         HashesOf(Stored).Take(StoredPasswordsShown).Union(HashesOf(first.Rights), StringComparer.Ordinal).Select(Convert.FromHexString);
 
     public IEnumerable<string[]> OtherShards =>
-        shards?.OtherShards(SlotTable.Of(store)).Select(static shard => Array.ConvertAll(shard.Members, static member => member.Address)) ?? [];
+        shards.OtherShards(SlotTable.Of(store)).Select(static shard => Array.ConvertAll(shard.Members, static member => member.Address));
 
     private IEnumerable<UserRights> Stored => users.All.Prepend(users.Default).Select(static user => user.Rights);
 
