@@ -137,7 +137,11 @@ internal readonly ref struct ScriptRun
         return [.. TextOf(error), .. Encoding.Latin1.GetBytes($" script: {_name}, on {position.Chunk}:{position.Line}.")];
     }
 
-    private string TextOf(BudgetException e) => (e.IsMemory ? _bytesOrigin : _stepsOrigin) is { } origin ? $"script used more than {origin}" : e.Message;
+    private string TextOf(BudgetException e)
+    {
+        var origin = e.IsMemory ? _bytesOrigin : _stepsOrigin;
+        return origin is null ? e.Message : $"script used more than {origin}";
+    }
 
     /// <summary>The text of an error as the client sees it. Redis puts the usual code before errors that are no tables.</summary>
     private static byte[] TextOf(LuaException error)

@@ -113,8 +113,13 @@ internal sealed record Namespace(string Name)
             return null;
         }
 
+        if (present is null)
+        {
+            return parsed.Text;
+        }
+
         var namesPolicy = Array.Exists(words, static word => word.StartsWith("policy=", StringComparison.OrdinalIgnoreCase));
-        return present is null ? parsed.Text : (present with { MaxMemoryBytes = parsed.MaxMemoryBytes, Policy = namesPolicy ? parsed.Policy : present.Policy }).Text;
+        return (present with { MaxMemoryBytes = parsed.MaxMemoryBytes, Policy = namesPolicy ? parsed.Policy : present.Policy }).Text;
     }
 
     public bool Overlaps(Namespace other) => Database == other.Database && other.Prefixes.Prefixes.Any(prefix => Prefixes.Overlap(prefix));

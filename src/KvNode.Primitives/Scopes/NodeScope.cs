@@ -40,7 +40,7 @@ public sealed class NodeScope
     public int Halvings { get; set; }
 
     /// <summary>For data that can be far longer than the write that causes it: a decompressed string, or the names of the keys that a pattern removes.
-    /// It moves into a file from <c>FromBytes</c> on. On a full disk the node affords <c>MemoryBytesMax</c>.</summary>
+    /// Such data moves into a file in <c>Directory</c> from <c>FromBytes</c> on. On a full disk it may take up to <c>MemoryBytesMax</c> of memory instead.</summary>
     public (string Directory, long FromBytes, long MemoryBytesMax)? Spill { get; set; }
 
     /// <summary><see cref="LargeArrays"/> of so many bytes are made between two collections; 0: memory is ample.</summary>

@@ -17,10 +17,16 @@ internal sealed record NotedFile(long Bytes, long Ticks, string Hash, string Nam
     private const string Either = "/either";
 
     /// <returns>Null: the line is damaged.</returns>
-    public static NotedFile? Parse(string line) => line.Split(' ', 4) is [var size, var time, var hash, var name]
-        && long.TryParse(size, CultureInfo.InvariantCulture, out var bytes) && long.TryParse(time, CultureInfo.InvariantCulture, out var ticks)
-        ? new NotedFile(bytes, ticks, hash, name.EndsWith(Either, StringComparison.Ordinal) ? name[..^Either.Length] : name)
-        : null;
+    public static NotedFile? Parse(string line)
+    {
+        if (line.Split(' ', 4) is not [var size, var time, var hash, var name]
+            || !long.TryParse(size, CultureInfo.InvariantCulture, out var bytes) || !long.TryParse(time, CultureInfo.InvariantCulture, out var ticks))
+        {
+            return null;
+        }
+
+        return new NotedFile(bytes, ticks, hash, name.EndsWith(Either, StringComparison.Ordinal) ? name[..^Either.Length] : name);
+    }
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Bytes} {Ticks} {Hash} {Name}");
 }
